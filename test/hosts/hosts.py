@@ -140,14 +140,17 @@ class Hosts(Bench):
 
 def by_hand(bench):
     """A parameter server is one more rank. Those who do not belong to the study do not end it."""
-    bench.study('set.method = "asp"')
+    bench.study('set.method = "asp"\nset.checkpoint_every_steps = 3')
     first = bench.lead()
     bench.join(PARAJOULE_SECRET="not the secret of this test").ends(ENVIRONMENT, "another secret")
     bench.join(C).ends(USAGE, f"it is none of {B}")
     bench.join().ends(DONE, "the study is done")
     first.ends(DONE, f"ranks 0, 2 on {A}; rank 1 on {B}", "does not know the secret")
     assert bench.finished() == [3]
-    assert not list((bench.folder / B / "studies/s/runs").iterdir())
+    (final,) = (bench.folder / A).glob("studies/s/runs/*/checkpoints/*/*[0-9].rank0.ckpt")
+    left = [file.name for file in (bench.folder / B).rglob("*.*") if file.suffix in (".ckpt", ".toml")]
+    assert left == [final.name.replace("rank0", "rank1")], left
+    assert final.with_name(final.name.replace(".rank0", "")).exists()
     assert not bench.processes()
 
 
@@ -159,6 +162,9 @@ def ssh_and_failures(bench):
         RANK_DIED,
         f"1/2  ranks 2, repeat 1: failed with status 4: rank 1 on {B} was killed by signal 9")
     assert bench.finished() == [1]
+    # The finished run had only the first host, and counts only for that one.
+    for hosts, done in ((f"--hosts={A},{C}", 1), (f"--hosts={C},{B}", 0), ("--here", 0)):
+        bench.on(A, "sweep", "s.toml", "--dry-run", hosts).ends(DONE, f"studies/s, {done} done")
     assert SECRET not in (bench.folder / "ssh.log").read_text()
     assert not bench.processes()
 

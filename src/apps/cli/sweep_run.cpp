@@ -17,6 +17,7 @@
 #include "parallel/methods/catalog.h"
 #include "runs/launch/exit_status.h"
 #include "runs/launch/launch.h"
+#include "runs/launch/run_folder.h"
 #include "runs/terminal/live.h"
 #include "runs/terminal/numbers.h"
 #include "runs/terminal/table.h"
@@ -67,10 +68,12 @@ std::size_t parameter_servers_in(const study::Settings& settings) {
   return std::size_t(method.traits({method.name, method.options, given}).parameter_servers);
 }
 
-std::int64_t ranks_of(const study::Run& run) {
-  const auto ranks = run.settings.find("ranks");
-  return ranks == run.settings.end() ? 1 : std::stoll(ranks->second.value);
+std::int64_t ranks_in(const study::Settings& settings) {
+  const auto ranks = settings.find("ranks");
+  return ranks == settings.end() ? 1 : std::stoll(ranks->second.value);
 }
+
+std::int64_t ranks_of(const study::Run& run) { return ranks_in(run.settings); }
 
 bool is_elastic(const study::Run& run) {
   const auto elastic = run.settings.find("elastic");
@@ -116,8 +119,7 @@ void tidy(const study::Study& study, const study::Run& run) {
   names["study.repeat"] = fmt::format("{}", run.repeat);
   write(*run.record, names);
   forget_idle(run);
-  std::error_code stays;
-  if (!study.keep_checkpoints) std::filesystem::remove_all(checkpoints_of(run), stays);
+  if (!study.keep_checkpoints) launch::keep_only_final_weights(checkpoints_of(run));
 }
 
 RunCost cost_of(const std::filesystem::path& file) {

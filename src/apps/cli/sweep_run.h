@@ -24,6 +24,7 @@ namespace parajoule::cli {
 launch::Command train_command(const study::Study& study, const study::Run& run);
 
 std::size_t parameter_servers_in(const study::Settings& settings);
+std::int64_t ranks_in(const study::Settings& settings);
 std::int64_t ranks_of(const study::Run& run);
 bool is_elastic(const study::Run& run);
 

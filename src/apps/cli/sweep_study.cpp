@@ -73,6 +73,17 @@ void fill_hosts(const study::Study& study, const std::string& experiment,
   }
 }
 
+/// Makes the hosts that have a rank part of each real run's settings, so that a run on other hosts
+/// is another run. They count as usual, because a stored run may not say where it ran.
+void add_hosts(const study::Study& study, std::vector<study::Examined>& answers) {
+  for (study::Examined& answer : answers) {
+    if (!answer.refused.empty() || answer.simulated) continue;
+    std::vector<std::string> used = study.hosts;
+    if (!used.empty()) used.resize(std::min(used.size(), std::size_t(ranks_in(answer.settings))));
+    answer.settings["hosts"] = {.value = fmt::to_string(fmt::join(used, ",")), .usual = true};
+  }
+}
+
 /// A line for each number of ranks; empty for a study without hosts.
 std::string placements_text(const study::Study& study, const study::Program& program) {
   if (study.hosts.empty()) return "";
@@ -289,7 +300,8 @@ int sweep_study(study::Study study, const SweepRequest& request, const RunStarte
   const std::string experiment = experiment_of(study);
   auto points = study::points_of(study);
   if (!study.hosts.empty()) fill_hosts(study, experiment, points);
-  const auto answers = examined(study, points);
+  auto answers = examined(study, points);
+  add_hosts(study, answers);
   study::Program program = tuning::tuned_program(study, points, answers);
   check_kind_of_runs(study, program, request.file);
   check_for_runs(program, request.file);

@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "base/plain_file.h"
 #include "runs/launch/exit_status.h"
+#include "runs/launch/run_folder.h"
 #include "runs/launch/signals.h"
 
 namespace parajoule::hosts {
@@ -97,10 +98,10 @@ class Agent {
     experiment_ = text_at(message, 2);
   }
 
-  /// A folder that the first host shares is not empty, and stays.
+  /// A folder stays if it has this host's part of the weights, or if the first host shares it.
   void tidy() const {
+    launch::keep_only_final_weights(folder_ / "checkpoints");
     std::error_code stays;
-    std::filesystem::remove_all(folder_ / "checkpoints", stays);
     std::filesystem::remove(file_, stays);
     std::filesystem::remove(folder_, stays);
   }

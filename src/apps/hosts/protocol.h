@@ -30,7 +30,7 @@ inline constexpr char welcome[] = "welcome";  ///< name in the list
 inline constexpr char prepare[] = "prepare";  ///< path and text of the next run's experiment
 inline constexpr char start[] = "start";      ///< rank, ranks, the arguments of `parajoule`
 inline constexpr char kill[] = "kill";
-inline constexpr char tidy[] = "tidy";  ///< the run is done, and its files can go
+inline constexpr char tidy[] = "tidy";  ///< the run is done, and only its weights stay
 inline constexpr char end[] = "end";    ///< status, why
 // Both ways.
 inline constexpr char stop[] = "stop";

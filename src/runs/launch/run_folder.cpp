@@ -7,6 +7,7 @@
 #include <cstring>
 #include <fstream>
 #include <functional>
+#include <map>
 #include <random>
 #include <sstream>
 #include <utility>
@@ -20,6 +21,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/parse.h"
 #include "base/plain_file.h"
 #include "base/text.h"
 #include "runs/launch/difference.h"
@@ -40,15 +42,18 @@ base::Error cannot_write(const fs::path& path, const std::string& why) {
                       path.string(), why)};
 }
 
-// The file of the identity has a line for its version, for each setting and for each default.
+// The file of the identity has a line for its version, and for each setting, default and override.
 constexpr std::string_view default_prefix = "default ";
+constexpr std::string_view override_prefix = "set ";
 
 std::string identity_text(const RunIdentity& identity) {
-  base::SettingTexts defaults;
+  base::SettingTexts others;
   for (const auto& [key, value] : identity.defaults)
-    defaults[std::string(default_prefix) + key] = value;
+    others[std::string(default_prefix) + key] = value;
+  for (const auto& [key, value] : identity.overrides)
+    others[std::string(override_prefix) + key] = value;
   return fmt::format("version = {}\n{}{}", run_folder_version, identity.settings,
-                     base::lines_of(defaults));
+                     base::lines_of(others));
 }
 
 /// Says why the identity in `text` cannot be read; empty if it can.
@@ -69,23 +74,6 @@ void check_identity(const fs::path& run_folder) {
     throw base::Error(
         base::Fault::input,
         fmt::format("{}: {}; to start from scratch, move its folder away", file.string(), flaw));
-}
-
-/// It is empty if it cannot be read.
-RunIdentity stored_identity(const fs::path& run_folder) {
-  const std::string text = base::text_if_any(run_folder / identity_file);
-  if (!flaw_of_identity(text).empty()) return {};
-  base::SettingTexts lines = base::settings_in_lines(text);
-  if (lines.erase("version") == 0) return upgraded_identity(lines);
-  RunIdentity identity;
-  base::SettingTexts settings;
-  for (const auto& [key, value] : lines)
-    if (key.starts_with(default_prefix))
-      identity.defaults[key.substr(default_prefix.size())] = value;
-    else
-      settings[key] = value;
-  identity.settings = base::lines_of(settings);
-  return identity;
 }
 
 /// Letters that are safe in a file name on every system; the rest becomes `-`.
@@ -139,6 +127,21 @@ std::optional<std::pair<std::int64_t, bool>> number_of(const fs::path& file) {
   return std::pair(number, rest.empty());
 }
 
+/// The files of all checkpoints in a folder, also those of single ranks, by their number.
+std::map<std::int64_t, std::vector<fs::path>> checkpoint_files_in(const fs::path& run_folder) {
+  std::map<std::int64_t, std::vector<fs::path>> files;
+  std::error_code unreadable;
+  for (const auto& entry : fs::directory_iterator(run_folder, unreadable)) {
+    const std::string name = entry.path().filename();
+    std::string_view rest = name;
+    const auto number = base::take_number<std::int64_t>(rest);
+    if (number && rest.ends_with(".ckpt") &&
+        (rest == ".ckpt" || rest.starts_with(".rank") || rest.starts_with(".rescue")))
+      files[*number].push_back(entry.path());
+  }
+  return files;
+}
+
 /// How to go on with an unfinished run of other settings. All that differs is named: whoever had
 /// only a part of it would begin yet another run.
 std::string way_back(const fs::path& run, const std::vector<Difference>& changed) {
@@ -190,6 +193,24 @@ std::string left_behind(const fs::path& checkpoints, const RunIdentity& identity
 }
 
 }  // namespace
+
+RunIdentity stored_identity(const fs::path& run_folder) {
+  const std::string text = base::text_if_any(run_folder / identity_file);
+  if (!flaw_of_identity(text).empty()) return {};
+  base::SettingTexts lines = base::settings_in_lines(text);
+  if (lines.erase("version") == 0) return upgraded_identity(lines);
+  RunIdentity identity;
+  base::SettingTexts settings;
+  for (const auto& [key, value] : lines)
+    if (key.starts_with(default_prefix))
+      identity.defaults[key.substr(default_prefix.size())] = value;
+    else if (key.starts_with(override_prefix))
+      identity.overrides[key.substr(override_prefix.size())] = value;
+    else
+      settings[key] = value;
+  identity.settings = base::lines_of(settings);
+  return identity;
+}
 
 std::optional<fs::path> newest_checkpoint(const fs::path& run_folder) {
   std::error_code unreadable;
@@ -282,6 +303,24 @@ void remove_if_nothing_began(const fs::path& run_folder) {
       return;
   }
   fs::remove_all(run_folder, error);
+}
+
+void keep_only_final_weights(const fs::path& checkpoints) {
+  std::vector<fs::path> attempts;
+  std::error_code stays;
+  for (const auto& entry : fs::directory_iterator(checkpoints, stays))
+    if (has_finished(entry.path()).has_value()) attempts.push_back(entry.path());
+  std::ranges::sort(attempts);
+  for (const fs::path& attempt : attempts) {
+    auto files = checkpoint_files_in(attempt);
+    // A rank of the last attempt may have been killed between writing its shard and its last note.
+    if (!files.empty() && (attempt == attempts.back() || came_to_its_end(attempt)))
+      files.erase(files.rbegin()->first);
+    for (const auto& [number, of_one_checkpoint] : files)
+      for (const fs::path& file : of_one_checkpoint) fs::remove(file, stays);
+    remove_if_nothing_began(attempt);
+  }
+  fs::remove(checkpoints, stays);  // only if it is empty
 }
 
 std::vector<fs::path> runs_of(std::string_view name, const fs::path& checkpoints) {

@@ -18,9 +18,10 @@ namespace parajoule::launch {
 
 /// What makes two starts the same run: written into the folder.
 struct RunIdentity {
-  std::string name;                  ///< of the experiment
-  std::string settings;              ///< all that decides what is computed, a line each
-  base::SettingTexts defaults = {};  ///< With these the run resumes, whatever they become.
+  std::string name;                   ///< of the experiment
+  std::string settings;               ///< all that decides what is computed, a line each
+  base::SettingTexts defaults = {};   ///< With these the run resumes, whatever they become.
+  base::SettingTexts overrides = {};  ///< what its first start set against the experiment's file
   /// Whether a run goes on although these settings differ; `here` are the stored ones.
   std::function<bool(const std::vector<Difference>&)> tolerates = {};
 };
@@ -54,12 +55,19 @@ std::optional<bool> has_finished(const std::filesystem::path& run_folder);
 /// The defaults with which the run in this folder began; none if this is not the folder of a run.
 base::SettingTexts defaults_of(const std::filesystem::path& run_folder);
 
+/// The identity of the run in this folder, without a name; empty if it cannot be read.
+RunIdentity stored_identity(const std::filesystem::path& run_folder);
+
 /// A setting of the run in this folder; empty if it has none.
 std::string setting_of(const std::filesystem::path& run_folder, std::string_view key);
 
 /// Removes the folder of a start that failed, if it holds no checkpoint: nothing could go on there,
 /// and the next start would take it for an unfinished run. Whatever is not ours stays.
 void remove_if_nothing_began(const std::filesystem::path& run_folder);
+
+/// Leaves only the final and the best weights below `checkpoints`, which has the attempts of one
+/// run that has finished. A host keeps its shards of them. Files that no run wrote stay.
+void keep_only_final_weights(const std::filesystem::path& checkpoints);
 
 /// The folders of all runs of an experiment below `checkpoints`, the latest first.
 std::vector<std::filesystem::path> runs_of(std::string_view name,

@@ -206,6 +206,24 @@ TEST_F(RunFolders, NothingIsSaidOfRunsThatEndedRunOnOrHaveAnotherName) {
       "");
 }
 
+TEST_F(RunFolders, AFinishedRunKeepsItsFinalAndBestWeightsAndFilesOfOthers) {
+  const fs::path interrupted = root_ / "1", last = root_ / "2", foreign = root_ / "3";
+  for (const fs::path& attempt : {interrupted, last})
+    make_run_folder(attempt, {.name = "x", .settings = "seed = 1\n"});
+  fs::create_directory(foreign);
+  const std::vector<fs::path> kept = {last / "10.ckpt",   last / "10.rank1.ckpt",
+                                      last / "best.ckpt", last / "9.mine.ckpt",
+                                      foreign / "1.ckpt", foreign / "2.ckpt"};
+  const std::vector<fs::path> gone = {last / "9.ckpt", last / "9.rank1.ckpt",
+                                      interrupted / "20.rescue0.ckpt"};
+  for (const auto& files : {kept, gone})
+    for (const fs::path& file : files) std::ofstream(file) << "weights";
+  keep_only_final_weights(root_);
+  for (const fs::path& file : kept) EXPECT_TRUE(fs::exists(file)) << file;
+  for (const fs::path& file : gone) EXPECT_FALSE(fs::exists(file)) << file;
+  EXPECT_FALSE(fs::exists(interrupted));
+}
+
 TEST_F(RunFolders, NamesAreSafeForEveryFileSystem) {
   const std::string name = choose("").path.filename().string();
   EXPECT_NE(name.find("-my-run--"), std::string::npos) << name;

@@ -43,7 +43,7 @@ const std::vector<Option> top = {
     {"cool_to_celsius", Kind::number, "0", "ends the rest sooner; 0: not", {}, 0, 200},
     {"train", Kind::flag, "true", "false: runs are only simulated"},
     {"resume", Kind::flag, "false", "an interrupted run goes on from its checkpoint"},
-    {"keep_checkpoints", Kind::flag, "false", "of runs that are done"}};
+    {"keep_checkpoints", Kind::flag, "false", "of runs that are done, beside the final one"}};
 
 const std::vector<Option> of_regimes = {
     {"kind",
