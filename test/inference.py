@@ -139,6 +139,31 @@ class Inference(unittest.TestCase):
         for line, image in zip(table[-7:], images, strict=True):
             self.assertRegex(line, f"{image['file']} +{image['classes'][0]['name']} +[0-9.]+ %")
 
+    def test_the_run_is_chosen_by_its_settings(self) -> None:
+        model = [*IMAGES[:2], *CROP, "model=mlp", "mlp.hidden=[4]"]
+
+        def set_rate(rate: float) -> None:
+            (self.folder / "e.toml").write_text(f"{EXPERIMENT}learning_rate = {rate}\n")
+
+        def chosen(words: str, *settings: str) -> Path:
+            said = self.command(f"{words} --json", [*model, *settings])
+            return self.folder / Path(json.loads(said)["weights"]).parent
+
+        set_rate(0.1)
+        self.command("train", [*model, "seed=1"])
+        (first,) = self.folder.glob("checkpoints/*")
+        first = first.rename(first.with_name("2000" + first.name[4:]))
+        set_rate(0.2)
+        self.command("export out", model, status=2)
+        self.assertIn("learning_rate was 0.1 and is now 0.2", self.errors)
+        self.command("train", model)
+        set_rate(0.1)
+        self.assertEqual(chosen("evaluate"), first)
+        self.command("train", [*model, "seed=2"])
+        self.command("predict pets", model, status=2)
+        self.assertRegex(self.errors, "seed = 2 in .* and with seed = 1 in ")
+        self.assertEqual(chosen("predict pets", "seed=1"), first)
+
     def test_convolutional_models_equal_their_modules(self) -> None:
         for name, *options in (("resnet20",), ("resnet18", "stem=cifar"),
                                ("resnet50", "norm=group", "groups=2"), ("vgg16", "hidden=9")):

@@ -46,7 +46,7 @@ void add_forecast(CLI::App& app, Chosen& chosen) {
       ->check(terminal::within(1, 10000));
   add_typed(*command, "--from", arguments->from, "RUN",
             "take the weights from this checkpoint, run folder or experiment name (default: "
-            "the last run of this experiment)");
+            "the last run with these settings)");
   add_typed(*command, "-o,--to", arguments->to, "DIR",
             "folder for the page of results (default: forecast)")
       ->check(terminal::wrong_folder);

@@ -57,7 +57,7 @@ std::shared_ptr<InferenceArguments> add_inference(CLI::App& command, Chosen& cho
       ->required();
   add_typed(command, "--from", arguments->from, "RUN",
             "take the weights from this checkpoint, run folder, experiment name or pretrained "
-            "model (default: the last run of this experiment)");
+            "model (default: the last run with these settings)");
   add_typed(command, "--set", arguments->set, "KEY=VALUE",
             "change a setting of the experiment: resnet18.width=16")
       ->allow_extra_args(false);

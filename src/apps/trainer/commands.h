@@ -44,6 +44,12 @@ launch::RunIdentity identity_of(const experiment::Experiment& experiment);
 experiment::Experiment experiment_to_start(experiment::Request request, launch::Begin begin,
                                            const std::optional<std::filesystem::path>& folder = {});
 
+/// The folder of the latest run with weights that has the request's settings. If there is none, a
+/// run counts that differs only by what its own command line set, and after that one that differs
+/// by this command line's options for data and evaluation. Throws Error{input} that names a
+/// differing key if no run fits, or several unequal ones.
+std::filesystem::path trained_run(const experiment::Request& request);
+
 /// What all ranks of a run must have in common, a line each.
 std::string common_settings(const experiment::Experiment& experiment);
 
@@ -64,7 +70,7 @@ study::Settings settings_of_run(const experiment::Experiment& experiment);
 
 struct ForecastWords {
   std::int64_t steps = 4;
-  std::string from;             ///< whose weights; none: the last run of the experiment
+  std::string from;             ///< whose weights; none: those of `trained_run`
   std::string to = "forecast";  ///< folder of the page
 };
 
@@ -72,7 +78,7 @@ struct ForecastWords {
 int forecast_run(const experiment::Request& request, const ForecastWords& words);
 
 struct InferenceWords {
-  std::string from;  ///< whose weights; none: the last run of the experiment
+  std::string from;  ///< whose weights; none: those of `trained_run`
   bool json = false;
   std::string folder, format;       ///< of an export
   std::vector<std::string> images;  ///< files and folders

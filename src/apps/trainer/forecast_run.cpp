@@ -209,8 +209,8 @@ int forecast_run(const experiment::Request& request, const ForecastWords& words)
   say_if_not_on_gpus(experiment);
   nn::use_threads(request.cores);
   nn::keep_memory();
-  const std::string& from = words.from.empty() ? experiment.name : words.from;
   const auto find = [&](train::Wanted wanted) {
+    const std::string from = words.from.empty() ? trained_run(request).string() : words.from;
     return found_weights(from, experiment.checkpoints, wanted);
   };
   const train::Forecasts forecasts = train::forecast(experiment, find, words.steps);
