@@ -53,6 +53,7 @@ constexpr std::string_view extension = ".ckpt";
 constexpr std::string_view list_name = "checkpoint.parts";  // (ranks, 2): bytes, checksum
 constexpr std::string_view stem_name = "split.stem";
 constexpr std::string_view rescue_mark = ".rescue";
+constexpr std::string_view preferred_name = "rescue.preferred_checkpoint";
 constexpr std::size_t told_length = 3;
 constexpr std::int64_t failed = 0, done = 1, unwritten = 2;  // what a rank tells first
 
@@ -355,6 +356,7 @@ void Checkpoints::save(Checkpoint checkpoint, Need need) {
   for (int left = need == Need::now ? tries : 1; left > 0; --left) {
     if (!attempt(names, checkpoint, left > 1 ? Need::later : need)) continue;
     last_ = checkpoint.number;
+    last_since_ = std::chrono::steady_clock::now();
     return remove_old(checkpoint.number);
   }
 }
@@ -422,10 +424,13 @@ void Checkpoints::refuse_newer_than(std::int64_t number) const {
   }
 }
 
-std::optional<fs::path> Checkpoints::save_alone(Checkpoint checkpoint) const {
+std::optional<fs::path> Checkpoints::save_alone(Checkpoint checkpoint,
+                                                base::Seconds least_gain) const {
   const Candidate own{checkpoint.number, -1 - group_.rank()};
   if (*candidates_in(folder_).rbegin() > own) return std::nullopt;
   const fs::path file = folder_ / file_name_of(own);
+  if (last_ && std::chrono::steady_clock::now() - last_since_ < least_gain)
+    checkpoint.shared.put(preferred_name, *last_);
   put_list(checkpoint.shared, {});
   write_archive(file, checkpoint.shared);
   return file;
@@ -511,6 +516,25 @@ Checkpoints::Restored Checkpoints::read(const fs::path& file, std::int64_t numbe
   return restored;
 }
 
+std::optional<Checkpoints::Restored> Checkpoints::preferred_to(const Restored& rescued,
+                                                               const layout::Shard& wanted) {
+  const Archive& shared = rescued.checkpoint.shared;
+  if (!shared.holds(preferred_name)) return std::nullopt;
+  const std::vector<std::int64_t> here = checkpoints_in(folder_);
+  const auto number = std::int64_t(group_.maximum(here.empty() ? -1 : double(here.front())));
+  if (number < shared.whole(preferred_name)) return std::nullopt;
+  try {
+    Restored exact = read(folder_ / file_name_of({number, 0}), number, wanted);
+    last_ = number;
+    std::error_code elsewhere;  // another rank was quicker
+    for (const Candidate& candidate : candidates_in(folder_))
+      if (candidate[1] != 0) fs::remove(folder_ / file_name_of(candidate), elsewhere);
+    return exact;
+  } catch (const Incomplete&) {
+    return std::nullopt;  // A part of it was on the host that is lost.
+  }
+}
+
 std::optional<Checkpoints::Restored> Checkpoints::restore(const layout::Shard& wanted) {
   std::set<Candidate> candidates = candidates_in(folder_);
   const auto newest = [&] {
@@ -523,6 +547,7 @@ std::optional<Checkpoints::Restored> Checkpoints::restore(const layout::Shard& w
     const fs::path file = folder_ / file_name_of(next);
     try {
       Restored restored = read(file, next[0], wanted);
+      if (auto exact = preferred_to(restored, wanted)) restored = *std::move(exact);
       std::error_code elsewhere;  // another host has the file, or another rank was quicker
       for (const fs::path& each : broken) fs::rename(each, each.string() + ".broken", elsewhere);
       if (group_.rank() == 0) restored.skipped = skipped;

@@ -107,7 +107,9 @@ class Checkpoints {
 
   /// Writes `<number>.rescue<r>.ckpt` without the other ranks, and returns its path. It writes
   /// nothing if this folder has a checkpoint that is as new. Throws as `write_archive`.
-  std::optional<std::filesystem::path> save_alone(Checkpoint checkpoint) const;
+  /// If the last checkpoint is younger than `least_gain`, `restore` prefers that one to this file.
+  std::optional<std::filesystem::path> save_alone(Checkpoint checkpoint,
+                                                  base::Seconds least_gain = {}) const;
 
   /// Called with why a checkpoint could not be written: on the rank where it happened, and on the
   /// first.
@@ -148,6 +150,9 @@ class Checkpoints {
   void remove_old(std::int64_t newest);
   Restored read(const std::filesystem::path& file, std::int64_t number,
                 const layout::Shard& wanted);
+  /// Collective. The newest whole checkpoint that `rescued` gives way to, if there is one. The
+  /// rescue files are then removed, so that they do not hide the checkpoints to come.
+  std::optional<Restored> preferred_to(const Restored& rescued, const layout::Shard& wanted);
   enum class Wants : bool { no, yes };
   /// Collective. The content of `file` on all ranks that want it, if any rank has it whole.
   base::Archive fetch(const std::filesystem::path& file, const std::optional<Numbers>& listed,
@@ -157,6 +162,7 @@ class Checkpoints {
   comm::Communicator& group_;
   base::Vector told_;  ///< (ranks, 3) int64: whether the work was done, and its numbers
   std::optional<std::int64_t> last_;
+  std::chrono::steady_clock::time_point last_since_ = std::chrono::steady_clock::now();
   std::chrono::steady_clock::time_point saved_ = std::chrono::steady_clock::now();
   std::function<void()> before_commit_ = [] {};
   std::function<void(std::string_view)> on_unwritten_ = [](std::string_view) {};

@@ -243,6 +243,24 @@ TEST_F(OwnFolders, TakeWhatARankSavedAloneOnlyIfNothingElseIsAsNew) {
   EXPECT_THAT(names("a"), UnorderedElementsAre("3.ckpt", "3.rank0.ckpt", "6.ckpt"));
 }
 
+TEST_F(OwnFolders, PreferAWholeCheckpointToARescueFileThatGainsTooLittle) {
+  const auto lose_a_rank = [&](base::Seconds least_gain) {
+    on("abc", [&](Checkpoints& checkpoints, int rank) {
+      EXPECT_EQ(checkpoints.restore().value().checkpoint.number, 3);
+      if (rank == 1) checkpoints.save_alone(of_one(4), least_gain);
+    });
+  };
+  lose_a_rank(std::chrono::hours(1));
+  for (const char* without_a_part : {"abd", "dbc"})
+    on(without_a_part, [](Checkpoints& checkpoints, int) {
+      EXPECT_EQ(checkpoints.restore().value().checkpoint.number, 4);
+    });
+  EXPECT_THAT(resume("abc", 3), IsEmpty());
+  EXPECT_THAT(names("b"), UnorderedElementsAre("2.rank1.ckpt", "3.rank1.ckpt"));
+  lose_a_rank(base::Seconds(0));
+  resume("abc", 4);
+}
+
 TEST_F(OwnFolders, GiveTheBestWeightsToANewRank0) {
   Best(folder_ / "a").keep({}, 0.25, 1);
   Best(folder_ / "b").keep({}, 0.5, 0);

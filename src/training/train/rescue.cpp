@@ -104,8 +104,10 @@ std::optional<std::string> Rescue::write(const Checkpoints& checkpoints, std::st
   auto copy = take();
   if (!copy) return std::nullopt;
   const std::int64_t steps = copy->shared.whole("position.steps");
+  // One rank's copy lacks the state of most methods, which is worth more than a little work.
+  const base::Seconds least_gain = std::chrono::minutes(job_.traits.gradients_only ? 0 : 2);
   try {
-    const auto file = checkpoints.save_alone(std::move(*copy));
+    const auto file = checkpoints.save_alone(std::move(*copy), least_gain);
     if (!file) return std::nullopt;
     return fmt::format("saved the weights after step {} in {}; {}", steps, file->string(), advice);
   } catch (const std::exception& failure) {

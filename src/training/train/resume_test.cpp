@@ -39,6 +39,27 @@ TEST_F(Train, ResumesWithTheSameDataInBothSetsButDoesNotBegin) {
   EXPECT_THAT([&] { run(made, 1); }, testing::ThrowsMessage<base::Error>(says_so));
 }
 
+TEST_F(Train, ResumesAMethodWithStateExactlyThoughARescueFileIsALittleNewer) {
+  experiment::Experiment lost = experiment("lost");
+  lost.data = small_pictures();
+  lost.global_batch_size = lost.reference_batch_size = 12;
+  lost.method = choice(methods::method("diloco"), {{"period", std::int64_t(2)}});
+  experiment::Experiment whole = lost;
+  whole.folder += "_whole";
+  int questions = 0;
+  ASSERT_TRUE(
+      run_asking(lost, 2, [&](int rank) { return rank == 1 && ++questions > 5; }).outcome.stopped);
+  questions = 0;
+  const auto fails = [&](int rank) {
+    if (rank == 1 && ++questions == 9) throw base::Error(base::Fault::environment, "gone");
+    return false;
+  };
+  ASSERT_THROW(run_asking(lost, 2, fails), base::Error);
+  ASSERT_THAT(train::weights_in(lost.folder, Wanted::last).value().filename().string(),
+              testing::HasSubstr("rescue"));
+  EXPECT_EQ(largest_difference(run(whole, 2).weights, run(lost, 2).weights), 0);
+}
+
 TEST_F(Train, ResumesBitForBitWithAllThatARunCarriesAlong) {
   experiment::Experiment whole = experiment("whole");
   whole.data = small_pictures();
