@@ -215,6 +215,10 @@ class Tiny(Case):
         (self.folder / "gpt2/generation_config.json").write_text('{"top_k": 8}')
         self.command("export e.toml changed", settings)
         self.assertEqual(json.loads((self.folder / "changed/generation_config.json").read_text())["top_k"], 7)
+        (self.folder / "gpt2/generation_config.json").unlink()
+        (self.folder / "gpt2/config.json").unlink()
+        self.assertIn("resumed after step 2", self.command(
+            "train e.toml", settings, 6, env={**os.environ, "PARAJOULE_FAULT": "step=2 kind=nan"}))
         shutil.rmtree(self.folder / "gpt2")
         self.assertIn("the run is unfinished", self.command("export e.toml early", settings))
         self.assertIn("no weights found for 'gpt2'", self.command("train e.toml --fresh", settings, 2))

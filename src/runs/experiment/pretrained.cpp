@@ -7,6 +7,7 @@
 #include "base/find_files.h"
 #include "base/hub.h"
 #include "base/model_config.h"
+#include "base/plain_file.h"
 #include "runs/experiment/data_sets.h"
 #include "runs/launch/run_folder.h"
 
@@ -204,6 +205,20 @@ std::optional<fs::path> kept_by(const std::vector<fs::path>& runs) {
   return {};
 }
 
+/// Whether `model` has lost some of the files in `copy`, and is otherwise the same.
+bool is_remnant(const fs::path& model, const fs::path& copy) {
+  bool lacks_file = false;
+  std::error_code error;
+  for (const auto& kept : fs::directory_iterator(copy, error)) {
+    const fs::path original = config_of(model, kept.path().filename().string());
+    if (!fs::exists(original, error))
+      lacks_file = true;
+    else if (base::text_if_any(original) != base::text_if_any(kept.path()))
+      return false;
+  }
+  return lacks_file;
+}
+
 }  // namespace
 
 bool is_pretrained(const fs::path& path) {
@@ -248,8 +263,18 @@ std::optional<fs::path> pretrained_origin(std::string meant, const fs::path& che
   if (!name.empty() && !meant.empty()) heirs = launch::runs_of(name, checkpoints);
   std::erase_if(
       heirs, [&](const fs::path& run) { return launch::setting_of(run, "start_from") != meant; });
+  std::optional<fs::path> own_copy = kept_by(heirs);
+  const auto whole = [&](const fs::path& model) {
+    return own_copy && is_remnant(model, *own_copy) ? *own_copy : model;
+  };
   for (std::set<fs::path> seen; !meant.empty();) {
-    if (auto found = find_pretrained(meant, checkpoints)) return found;
+    try {
+      if (const auto found = find_pretrained(meant, checkpoints)) return whole(*found);
+    } catch (const base::Error& error) {
+      // Hugging Face's cache may have lost the revision that the run began with, and have others.
+      if (!own_copy || error.fault != base::Fault::input) throw;
+      return own_copy;
+    }
     std::error_code error;
     std::vector<fs::path> runs = launch::runs_of(meant, checkpoints);
     runs.insert(runs.begin(), fs::is_regular_file(meant, error) ? fs::absolute(meant).parent_path()
@@ -258,8 +283,8 @@ std::optional<fs::path> pretrained_origin(std::string meant, const fs::path& che
     const auto run = std::ranges::find_if(runs, [&](const fs::path& one) {
       return launch::newest_checkpoint(one) && seen.insert(one).second;
     });
-    if (run == runs.end()) return kept_by(heirs);
-    if (auto copy = kept_by({*run})) return copy;
+    if (run == runs.end()) return own_copy;
+    if (const auto copy = kept_by({*run})) return whole(*copy);
     meant = launch::setting_of(*run, "start_from");
   }
   return {};

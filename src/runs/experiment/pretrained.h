@@ -43,8 +43,8 @@ std::optional<std::filesystem::path> find_pretrained(const std::string& meant,
                                                      const std::filesystem::path& checkpoints);
 
 /// The same, but a run or checkpoint of ours leads to its copy of the files that it was fine-tuned
-/// from, which has no weights, or else to that model. If `meant` is gone, the result is the copy in
-/// a run of the experiment `name` that started from it.
+/// from, which has no weights, or else to that model. If `meant` is gone or has lost files, the
+/// result is the copy in a run of the experiment `name` that started from it.
 std::optional<std::filesystem::path> pretrained_origin(std::string meant,
                                                        const std::filesystem::path& checkpoints,
                                                        std::string_view name = {});
