@@ -13,7 +13,8 @@ set(cases
   power_cap lost_cap refused_cap killed_with_cap killed_guard tasks_with_cap gpu_users
   saves saving_refused saving_lets_go failing_script admin_script saving_on_nodes saving_hint
   saving_told_to_end cap_told_to_end plan_with_clocks watched continued emptied_memory
-  secrets secrets_in_errors secrets_after_requeue)
+  secrets seeded_secrets secrets_in_errors secrets_after_requeue private_spare_record
+  inputs_are_no_outputs)
 set(long_cases hanging_script saving_suspended saving_apart saving_loses_node saving_killed
   saving_agrees saving_agrees_on_hosts saving_benchmark saving_on_several_gpus saving_loses_steps
   saving_ends_in_time saving_with_neighbours saving_restarts saving_loses_meter

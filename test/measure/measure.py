@@ -295,6 +295,19 @@ def outputs_to_streams(bench):
         assert (status, output) == (2, b"") and b"both write" in errors, (status, errors)
 
 
+def inputs_are_no_outputs(bench):
+    """A file that the command line also names as an input stays, and nothing is started."""
+    file = bench.folder / "mine"
+    file.write_text("# mine\n")
+    (bench.folder / "link").symlink_to("mine")
+    for words in ("measure --output mine -- sh ./mine", "measure --json link -- echo --config=mine",
+                  "measure --prometheus mine --wall mine -- echo",
+                  "measure --json mine --meters mine -- echo", "calibrate --write mine --meters link"):
+        status, output, errors = bench.run([], words=[bench.program, *words.split()])
+        assert (status, output) == (2, b"") and b"would overwrite" in errors, (words, errors)
+    assert file.read_text() == "# mine\n"
+
+
 def limited_files(bench):
     """What is raised where our own writes fail never reaches the command."""
     def limited():
@@ -635,6 +648,7 @@ CASES = {
     "unwritable_outputs": unwritable_outputs,
     "odd_outputs": odd_outputs,
     "outputs_to_streams": outputs_to_streams,
+    "inputs_are_no_outputs": inputs_are_no_outputs,
     "limited_files": limited_files,
     "odd_regions": odd_regions,
     "without_proc": without_proc,

@@ -32,6 +32,8 @@ struct MachineArguments {
   constexpr double least = 1e-9;  // a byte a second
   if (!arguments.network.empty() && arguments.network[0] < least)
     throw base::Error(base::Fault::usage, "--network: the bandwidth must be above 0");
+  terminal::refuse_input_as_output("--write", arguments.write,
+                                   {arguments.meters.file, arguments.meters.credentials});
   std::vector<std::string> words = {launch::train_program(),
                                     fmt::format("--machine={}", arguments.seconds),
                                     "--transport=" + arguments.transport};

@@ -59,6 +59,17 @@ void require_files_of_their_own(const std::vector<Output>& outputs) {
                                                           one.option, other.option, file));
 }
 
+/// The measured command's own files count too: its program, its script, and `--config=FILE`.
+void refuse_inputs_as_outputs(const MeasureArguments& arguments, const NamedMeters& meters) {
+  std::vector<std::filesystem::path> inputs = meters.files;
+  inputs.insert(inputs.end(),
+                {arguments.prediction, arguments.tariffs.carbon, arguments.tariffs.price});
+  for (const std::string& word : arguments.command)
+    inputs.insert(inputs.end(), {word, word.substr(word.find('=') + 1)});
+  for (const Output& output : arguments.outputs)
+    terminal::refuse_input_as_output(output.exporter.option, output.file, inputs);
+}
+
 base::Watts power_cap_in(std::string_view text) {
   const auto amount = amount_in(text);
   if (!amount || !(amount->unit.empty() || amount->unit == "w") ||
@@ -257,6 +268,7 @@ measure::Measurement options_of(const MeasureArguments& arguments) {
       measurement.kept_files.push_back(*given);
   measurement.meter.hertz = rate_in(arguments.rate);
   NamedMeters named = named_meters(arguments.meters);
+  refuse_inputs_as_outputs(arguments, named);
   measurement.meter.sources = std::move(named.sources);
   measurement.meter.wall = std::move(named.wall);
   // Masked here, the command and name also equal those in the record of an earlier attempt.

@@ -135,6 +135,9 @@ NamedMeters named_meters(const OtherMeters& meters) {
         .address = on_host(meters.redfish, host), .credentials = on_host(meters.credentials, host)};
   for (const std::string& wall : meters.wall) named.wall.emplace_back(on_host(wall, host));
   named.sources.periods = periods_file();
+  named.files = named.wall;
+  if (!file.empty()) named.files.emplace_back(file);
+  if (named.sources.redfish) named.files.emplace_back(named.sources.redfish->credentials);
   return named;
 }
 

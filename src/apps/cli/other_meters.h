@@ -26,6 +26,8 @@ void add_words(const OtherMeters& meters, std::vector<std::string>& words);
 struct NamedMeters {
   meter::Options sources = {};  ///< of this machine, with what was named and what `sensors` found
   std::vector<std::filesystem::path> wall = {};
+  std::vector<std::filesystem::path> files =
+      {};  ///< all that `named_meters` has read or found named
 };
 
 /// `{host}` in any of the texts stands for the name of this node up to its first point. Throws

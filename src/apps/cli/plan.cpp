@@ -355,6 +355,7 @@ void write(const study::Study& study, const plan::Planned& planned, const plan::
   std::error_code failed;
   fs::create_directories(folder, failed);
   const fs::path file = folder / "experiment.toml";
+  terminal::refuse_input_as_output("--write", file, {study.experiment});
   terminal::write_file(file, plan::planned_experiment({.text = experiment_of(study),
                                                        .path = study.experiment.string(),
                                                        .settings = planned.settings},

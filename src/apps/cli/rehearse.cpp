@@ -380,6 +380,10 @@ int rehearse(const RehearseArguments& arguments) {
   if (plan.rehearsal.expand) warn_of_messages(plan);
   std::optional<exports::Timeline> timeline;
   if (!arguments.timeline.empty()) {
+    const simulate::Request& read = files.request();
+    terminal::refuse_input_as_output(
+        "--timeline", arguments.timeline,
+        {read.experiment.path, read.machine, read.profile.value_or("")});
     timeline.emplace(arguments.timeline);
     plan.rehearsal.on_span = [&](const virtual_time::Span& span) {
       timeline->span(span.rank,

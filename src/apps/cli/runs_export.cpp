@@ -1,6 +1,7 @@
 #include "apps/cli/runs_export.h"
 
 #include <algorithm>
+#include <fstream>
 #include <iostream>
 
 #include <fmt/format.h>
@@ -21,7 +22,26 @@ namespace {
 
 using std::filesystem::path;
 
+path csv_file_of(std::string_view table, const path& folder) {
+  return folder / fmt::format("{}.csv", table);
+}
+
+/// The user names only the folder, so a file in it is replaced only if it is such an export.
+void refuse_foreign_table(std::string_view table, const path& folder) {
+  const path file = csv_file_of(table, folder);
+  if (std::error_code missing; !std::filesystem::is_regular_file(file, missing)) return;
+  const std::string heading = store::csv_heading(table);
+  std::string beginning(heading.size(), '\0');
+  std::ifstream(file, std::ios::binary).read(beginning.data(), std::streamsize(beginning.size()));
+  if (beginning != heading)
+    throw base::Error(base::Fault::usage,
+                      fmt::format("'{}' is not an export of a record and is not overwritten; name "
+                                  "another folder with --to",
+                                  file.string()));
+}
+
 void export_tables(const store::Reader& record, const path& folder) {
+  for (const std::string_view table : store::tables()) refuse_foreign_table(table, folder);
   std::error_code failed;
   std::filesystem::create_directories(folder, failed);
   if (failed)
@@ -29,7 +49,7 @@ void export_tables(const store::Reader& record, const path& folder) {
                       fmt::format("cannot make the folder '{}': {}; name another place with --to",
                                   folder.string(), failed.message()));
   for (const std::string_view table : store::tables()) {
-    terminal::OutputFile out(folder / fmt::format("{}.csv", table));
+    terminal::OutputFile out(csv_file_of(table, folder));
     store::export_csv(record, table, out.text());
     out.end();
   }

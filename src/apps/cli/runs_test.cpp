@@ -313,6 +313,13 @@ TEST(Runs, ListsShowsAndExports) {
   const std::string to = (folder.path() / "all" / "tables").string();
   EXPECT_EQ(run({"runs", "export", id, records, "--csv", "--to", to}), "");
   EXPECT_TRUE(std::filesystem::exists(to + "/reading.csv"));
+  EXPECT_EQ(run({"runs", "export", id, records, "--csv", "--to", to}), "");
+  std::ofstream(to + "/note.csv") << "mine\n";
+  std::filesystem::remove(to + "/run.csv");
+  EXPECT_THAT(run({"runs", "export", id, records, "--csv", "--to", to}),
+              HasSubstr("note.csv' is not an export"));
+  EXPECT_EQ(std::filesystem::file_size(to + "/note.csv"), 5u);
+  EXPECT_FALSE(std::filesystem::exists(to + "/run.csv"));
 }
 
 TEST(Runs, AnswersBadInputInOneLine) {

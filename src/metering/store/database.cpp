@@ -1,5 +1,6 @@
 #include "metering/store/database.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <cmath>
 #include <cstring>
@@ -10,6 +11,8 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 #include <unistd.h>
+
+#include "metering/store/file_name.h"
 
 namespace parajoule::store {
 namespace {
@@ -85,8 +88,17 @@ DatabaseError reading_failed(const std::string& file, sqlite3* handle, int code)
           fmt::format("cannot read the record '{}': {}", file, why), code};
 }
 
+bool is_temporary(const std::filesystem::path& file) {
+  return std::ranges::any_of(temporary_folders(), [&](const std::filesystem::path& folder) {
+    std::error_code missing;
+    return std::filesystem::equivalent(folder, file.parent_path(), missing);
+  });
+}
+
+/// All users can look into a temporary folder. SQLite gives its journals the mode of this file.
 void make_file(const std::filesystem::path& file) {
-  const int made = ::open(file.c_str(), O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0666);
+  const mode_t mode = is_temporary(file) ? 0600 : 0666;
+  const int made = ::open(file.c_str(), O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, mode);
   if (made < 0)
     throw DatabaseError(
         base::Fault::environment,

@@ -130,21 +130,27 @@ struct JsonTables {
 
 std::span<const std::string_view> tables() { return EachTable<Names>::all; }
 
-void export_csv(const Reader& record, std::string_view table, std::ostream& out) {
+std::string csv_heading(std::string_view table) {
+  std::string heading;
   const bool known = EachTable<Find>::table(table, [&]<class Row>(const Row&) {
-    std::string heading;
     for (const char* column : Table<Row>::columns)
       heading += csv_cell(std::string_view(column)) + ",";
     heading.back() = '\n';
-    out << heading;
+  });
+  if (!known)
+    throw base::Error(base::Fault::usage, fmt::format("a record has no table '{}'{}", table,
+                                                      base::hint(table, tables())));
+  return heading;
+}
+
+void export_csv(const Reader& record, std::string_view table, std::ostream& out) {
+  out << csv_heading(table);
+  EachTable<Find>::table(table, [&]<class Row>(const Row&) {
     each_stored<Row>(record, [&](const Row& row) {
       out << csv_row(row);
       require_room(out);
     });
   });
-  if (!known)
-    throw base::Error(base::Fault::usage, fmt::format("a record has no table '{}'{}", table,
-                                                      base::hint(table, tables())));
   require_room(out.flush());
 }
 

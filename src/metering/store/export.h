@@ -5,6 +5,7 @@
 
 #include <iosfwd>
 #include <span>
+#include <string>
 #include <string_view>
 
 #include "metering/store/reader.h"
@@ -13,6 +14,10 @@ namespace parajoule::store {
 
 /// The tables of a record in the order of docs/record.md.
 std::span<const std::string_view> tables();
+
+/// The first line of a table's CSV. Throws Error{usage} that names the tables if it is none of
+/// them.
+std::string csv_heading(std::string_view table);
 
 /// A line of column names and one for each row, quoted by RFC 4180, ended by a line feed. NULL and
 /// what is not a number are empty. Throws Error{usage} that names the tables if it is none of them,

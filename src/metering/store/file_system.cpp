@@ -3,6 +3,7 @@
 #include <cerrno>
 #include <cstdint>
 #include <cstring>
+#include <fstream>
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -86,7 +87,11 @@ void move_file(const std::filesystem::path& from, const std::filesystem::path& t
   std::filesystem::path part = to;
   part += ".part";
   try {
-    std::filesystem::copy_file(from, part);
+    // The copy gets the mode of a new file in its folder, because `from` may be private.
+    std::ofstream(part).flush();
+    const std::filesystem::perms usual = std::filesystem::status(part).permissions();
+    std::filesystem::copy_file(from, part, std::filesystem::copy_options::overwrite_existing);
+    std::filesystem::permissions(part, usual);
     synchronise(std::span(&part, 1));
     std::filesystem::rename(part, to);
     const std::filesystem::path folder = to.parent_path();

@@ -341,15 +341,14 @@ void Record::require_file() const {
 
 /// A copy for which there is no room is taken away again.
 void Record::copy_into(const std::filesystem::path& spare) {
-  std::error_code nothing;
-  if (std::filesystem::exists(spare, nothing))
-    throw base::Error(base::Fault::environment,
-                      fmt::format("the file '{}' already exists", spare.string()));
+  // SQLite fills an empty file, which keeps its mode. A new one would be readable by all.
+  const Database empty(spare, {.access = Database::Access::create, .called = spare});
   try {
     Statement copy(*database_, "VACUUM INTO ?");
     copy.bind(0, spare.string());
     copy.run();
   } catch (const DatabaseError& error) {
+    std::error_code nothing;
     std::filesystem::remove(spare, nothing);
     throw base::Error(error.fault,
                       fmt::format("nor in '{}': {}", spare.parent_path().string(), error.what()));

@@ -1,6 +1,7 @@
 #include "metering/store/record.h"
 
 #include <cmath>
+#include <fstream>
 #include <limits>
 #include <map>
 #include <thread>
@@ -320,6 +321,17 @@ TEST(Record, IsWrittenToALocalDiskWhereLocksDoNotWork) {
   EXPECT_THAT(folder.names(), ElementsAre(record.path().filename()));
   EXPECT_THAT(local.names(), SizeIs(0));
   EXPECT_THAT(Reader(record.path()).rows<Step>(), SizeIs(1));
+}
+
+TEST(Record, GetsTheUsualModeWhenItIsMovedOutOfATemporaryFolder) {
+  const TemporaryFolder folder;
+  const std::filesystem::path from = folder.path() / "private", to = folder.path() / "moved";
+  std::ofstream(from) << "rows";
+  const std::filesystem::perms usual = std::filesystem::status(from).permissions();
+  std::filesystem::permissions(from, std::filesystem::perms::owner_read);
+  move_file(from, to);
+  EXPECT_EQ(std::filesystem::status(to).permissions(), usual);
+  EXPECT_EQ(std::filesystem::file_size(to), 4u);
 }
 
 TEST(Record, SaysWhereAMoveThatFailedLeftIt) {

@@ -47,13 +47,13 @@ path target_of(const path& file) {
   throw not_written(file, ELOOP);
 }
 
-void refuse_record(const path& file) {
-  if (base::file_kind(file) == base::FileKind::sqlite)
-    throw base::Error(
-        base::Fault::usage,
-        fmt::format(
-            "'{}' is the record of a run and is not overwritten; name another file to write",
-            file.string()));
+void refuse_record_or_checkpoint(const path& file) {
+  const base::FileKind kind = base::file_kind(file);
+  if (kind != base::FileKind::sqlite && kind != base::FileKind::checkpoint) return;
+  throw base::Error(
+      base::Fault::usage,
+      fmt::format("'{}' is {} of a run and is not overwritten; name another file to write",
+                  file.string(), kind == base::FileKind::sqlite ? "the record" : "a checkpoint"));
 }
 
 /// The open one of our streams that a file is, as /dev/stdout may be: it goes on where that stands.
@@ -112,7 +112,7 @@ void OutputFile::open_anew() {
   if (there && !S_ISREG(about.st_mode)) return open_in_place(0);
   if (there)
     if (const auto stream = stream_of(about)) return open_stream(*stream);
-  if (there) refuse_record(name_);
+  if (there) refuse_record_or_checkpoint(name_);
   if (there && access(name_.c_str(), W_OK) != 0) throw not_written(name_, errno);
   target_ = target_of(name_);
   if (there && is_mounted(target_, about)) return open_in_place(O_TRUNC);
@@ -208,6 +208,18 @@ bool same_output(const path& one, const path& other) {
   const path first = place(one);
   if (failed || first != place(other) || failed) return false;
   return !std::filesystem::exists(first, failed) || std::filesystem::is_regular_file(first, failed);
+}
+
+void refuse_input_as_output(std::string_view option, const path& output,
+                            const std::vector<path>& inputs) {
+  std::error_code missing;
+  if (given_open(output) || !std::filesystem::is_regular_file(output, missing)) return;
+  for (const path& input : inputs)
+    if (std::filesystem::equivalent(output, input, missing))
+      throw base::Error(base::Fault::usage,
+                        fmt::format("{} would overwrite '{}', which this command also uses; name "
+                                    "another file to write",
+                                    option, input.string()));
 }
 
 }  // namespace parajoule::terminal

@@ -15,8 +15,8 @@ namespace parajoule::terminal {
 /// A text on its way. A plain file, or the one that links lead to, is there as a whole once `end`
 /// was called, and until then it is what it was before. Anything else, a device or a FIFO, is
 /// written to as it is. Whatever goes wrong is an Error{environment} that names the file, out of
-/// the stream as well; a FIFO that nobody reads is one, for it would be waited for. A record of a
-/// run is never written over: Error{usage}.
+/// the stream as well; a FIFO that nobody reads is one, for it would be waited for. A record or a
+/// checkpoint is never written over: Error{usage}.
 class OutputFile : private std::streambuf {
  public:
   enum class Way : std::uint8_t { anew, appended };
@@ -65,5 +65,10 @@ std::string wrong_folder(const std::string& folder);
 
 /// Whether what is written to one name takes the place of what is written to the other.
 bool same_output(const std::filesystem::path& one, const std::filesystem::path& other);
+
+/// Throws Error{usage} if `output`, which `option` names, is an existing file among `inputs`, by
+/// whatever name. Inputs that name no file are passed over.
+void refuse_input_as_output(std::string_view option, const std::filesystem::path& output,
+                            const std::vector<std::filesystem::path>& inputs);
 
 }  // namespace parajoule::terminal
