@@ -155,6 +155,7 @@ int ncclGetUniqueId(Id* id) {
 int ncclCommInitRankConfig(Communicator** made, int size, Id id, int rank, const Config* config) {
   if (config && config->magic != 0xcafebeef) return 4;  // ncclInvalidArgument
   const bool blocking = !queued() || !config || number("NCCL_COMM_BLOCKING", config->blocking) != 0;
+  if (config) trace("communicator", 0, config->blocking != 0 ? "blocking" : "nonblocking");
   for (char** entry = environ; *entry != nullptr; ++entry)
     if (string(*entry).starts_with("NCCL_")) trace("variable", 0, *entry);
   *made = added({.name = id.text, .rank = rank, .size = size, .blocking = blocking});

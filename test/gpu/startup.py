@@ -46,13 +46,14 @@ class Setup(Case):
             self.assertIn(" NCCL_ALGO=Ring\n", trace)
             self.assertIn(" NCCL_SOCKET_IFNAME==lo\n", trace)
 
-    def test_an_old_nccl_gets_a_warning_whose_remedy_works(self) -> None:
-        warned = Run("mlp", **fault("old_nccl")).ends()
-        self.assertIn("NCCL 2.26 may hang at random; set NCCL_COMM_BLOCKING=1", warned.said)
-        blocking = Run("mlp", "name=blocking", NCCL_COMM_BLOCKING=1, **fault("old_nccl")).ends()
-        self.assertEqual(blocking.setting("rank.1.NCCL_COMM_BLOCKING"), "1")
-        self.assertNotRegex(blocking.said, "may hang|encrypted")
-        self.assertEqual(blocking.losses(), warned.losses())
+    def test_only_an_old_nccl_gets_blocking_communicators(self) -> None:
+        usual = Run("mlp").ends()
+        blocking = Run("mlp", "name=blocking", NCCL_ALGO="Ring", **fault("old_nccl")).ends()
+        for run, mode in ((usual, "nonblocking"), (blocking, "blocking")):
+            self.assertEqual({line[2] for line in lines(run.traces()[0], "communicator")}, {mode})
+        self.assertEqual(blocking.setting("rank.1.NCCL_ALGO"), "Ring")
+        self.assertNotIn("encrypted", blocking.said)
+        self.assertEqual(blocking.losses(), usual.losses())
         self.assertIn(["variable", "0", "NCCL_SOCKET_IFNAME==lo"],
                       lines(blocking.traces()[0], "variable"))
 

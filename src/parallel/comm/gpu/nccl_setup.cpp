@@ -5,11 +5,9 @@
 #include <optional>
 #include <sstream>
 
-#include <fmt/format.h>
 #include <unistd.h>
 
 #include "base/environment.h"
-#include "parallel/comm/gpu/nccl_library.h"
 
 namespace parajoule::comm::nccl {
 namespace {
@@ -58,24 +56,13 @@ void prefer_interface(const std::string& name, const std::string& address) {
     set_if_missing("NCCL_SOCKET_FAMILY", "AF_INET6");
 }
 
-std::vector<std::string> warnings(int version, int nodes) {
+std::vector<std::string> warnings(int nodes) {
   std::vector<std::string> lines;
   if (nodes > 1)
     lines.emplace_back(
         "NCCL's traffic between the nodes is not encrypted, and the secret does not guard its "
         "ports; use a network that you trust (NCCL_SOCKET_IFNAME chooses it)");
-  // PyTorch gave up nonblocking communicators for this reason, in its pull request 154055.
-  if (version < 22700 && configured("NCCL_COMM_BLOCKING") != "1")
-    lines.push_back(fmt::format(
-        "NCCL {}.{} may hang at random; set NCCL_COMM_BLOCKING=1, or build with a newer PyTorch",
-        version / 10000, version / 100 % 100));
   return lines;
-}
-
-std::vector<std::string> warnings(int nodes) {
-  int version = 0;
-  library().version(&version);
-  return warnings(version, nodes);
 }
 
 }  // namespace parajoule::comm::nccl

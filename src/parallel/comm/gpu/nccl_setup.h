@@ -16,9 +16,7 @@ void adopt_variables(const std::string& shared);
 /// variable or one of NCCL's configuration files names an interface.
 void prefer_interface(const std::string& name, const std::string& address);
 
-/// What the user of several ranks on so many nodes must know. `version` is that of ncclGetVersion.
-std::vector<std::string> warnings(int version, int nodes);
-/// The same for the loaded NCCL.
+/// What the user of several ranks on so many nodes must know.
 std::vector<std::string> warnings(int nodes);
 
 }  // namespace parajoule::comm::nccl

@@ -70,12 +70,9 @@ TEST_F(NcclSetup, TheUsersInterfaceStays) {
   EXPECT_EQ(environment("NCCL_SOCKET_IFNAME"), "=eth1");
 }
 
-TEST_F(NcclSetup, WarnsOfSeveralNodesAndOfOldVersions) {
-  EXPECT_THAT(warnings(22703, 1), IsEmpty());
-  EXPECT_THAT(warnings(22703, 2), ElementsAre(HasSubstr("not encrypted")));
-  EXPECT_THAT(warnings(22602, 1), ElementsAre(HasSubstr("NCCL 2.26 may hang")));
-  setenv("NCCL_COMM_BLOCKING", "1", 1);
-  EXPECT_THAT(warnings(22602, 1), IsEmpty());
+TEST_F(NcclSetup, WarnsOfSeveralNodes) {
+  EXPECT_THAT(warnings(1), IsEmpty());
+  EXPECT_THAT(warnings(2), ElementsAre(HasSubstr("not encrypted")));
 }
 
 }  // namespace parajoule::comm::nccl::nccl_setup_test

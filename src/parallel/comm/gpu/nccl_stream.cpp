@@ -33,6 +33,13 @@ base::Error error_of(int status) {
           fmt::format("NCCL has failed: {}; {}; NCCL_DEBUG=INFO shows more", text, remedy)};
 }
 
+/// NCCL 2.26 does so at random, which is why PyTorch gave up that mode in its pull request 154055.
+bool hangs_if_nonblocking() {
+  int version = 0;
+  library().version(&version);
+  return version < 22700;
+}
+
 int status_of(Comm comm) {
   int status = success;
   const int asked = library().async_error(comm, &status);
@@ -61,7 +68,7 @@ Comm WatchedStream::connect(Communicator& group) {
   if (group.rank() == 0) call([&] { return nccl_.unique_id(&id); });
   group.broadcast(base::Vector(std::span<std::byte>(id.bytes)), 0);
   Comm comm = nullptr;
-  Config config;
+  Config config{.blocking = hangs_if_nonblocking() ? 1 : 0};
   call([&] {
     const int status = nccl_.init(&comm, group.size(), id, group.rank(), &config);
     if (comm != nullptr) comms_.push_back(comm);
