@@ -212,7 +212,9 @@ def other_data(bench: Cluster) -> None:
     first = bench.rank(0, 1, settings)
     first.awaits("step", lambda: bench.last_step() > 0)
     assert reason in on_copy([*bench.train(settings), "--join", f"localhost:{bench.port}"]).ends(USAGE)
-    first.says("with 1 rank")
+    step = bench.last_step()
+    first.awaits("further step", lambda: bench.last_step() > step)
+    assert "joined" not in first.text()
     first.process.terminate()
     first.ends(STOPPED)
 

@@ -274,6 +274,7 @@ class Rank {
     contact.stopped = [this] { return stop_.requested(); };
     contact.outage = experiment_.outage.value_or(contact.outage);
     contact.ucx = experiment_.transport == "ucx";
+    if (experiment_.elastic && !options_.join && rank_ == 0) contact.data = data_for_joiners();
     cluster_ = std::make_unique<comm::Cluster>(contact);
     const comm::Welcome& welcome = cluster_->welcome();
     rank_ = welcome.id;
@@ -286,8 +287,19 @@ class Rank {
     if (unread_) std::rethrow_exception(unread_);
     need_same(welcome.settings);
     find_first_weights(Start::resumed);
-    make_parts(experiment_, Start::resumed).require_fit(train::memory_limits({}), 1);
+    DataSets data = checked_data_sets(experiment_, Start::resumed);
+    data::need_same_data(data::description_of(*data.training, *data.validation), welcome.data);
+    train::MemoryPlan memory = make_parts(experiment_, data, Start::resumed);
+    data = {};  // They must not count as memory that is in use.
+    memory.require_fit(train::memory_limits({}), 1);
     make_folders(experiment_);
+  }
+
+  std::string data_for_joiners() const try {
+    const DataSets data = open_data_sets(experiment_);
+    return data::description_of(*data.training, *data.validation);
+  } catch (const base::Error&) {
+    return "";  // The error comes again when the ranks have met, and then all learn of it.
   }
 
   /// In one generation of the ranks. Whether this rank wants to be in the next.

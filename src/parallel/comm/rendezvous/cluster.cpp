@@ -150,7 +150,7 @@ void Roster::greet(Peer& peer, const Channel::Message& hello) {
     peer.host = text_at(hello, 5);
     return peer.channel.send({says::welcome, std::to_string(peer.id),
                               std::to_string(contact_.ranks), contact_.elastic ? "1" : "0",
-                              contact_.settings, contact_.ucx ? "1" : "0"});
+                              contact_.settings, contact_.ucx ? "1" : "0", contact_.data});
   }
   const std::string line = fmt::format(
       "{} at {} was refused: {}", rank < 0 ? "a new rank" : Hosts().name(rank), peer.address, why);

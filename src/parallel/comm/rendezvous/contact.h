@@ -38,6 +38,7 @@ struct Contact {
   bool elastic = false;       ///< whether ranks may leave and join
   std::string settings = {};  ///< of the run, for those who join
   bool ucx = false;           ///< whether UCX connects the nodes instead of TLS
+  std::string data = {};      ///< a description of the run's data, for those who join
 };
 
 /// What the coordinator tells a process that it has admitted.
@@ -47,6 +48,7 @@ struct Welcome {
   bool elastic = false;
   std::string settings = {};
   bool ucx = false;
+  std::string data = {};
   bool joins() const { return id >= ranks; }
 };
 
@@ -59,7 +61,7 @@ inline constexpr char ready[] = "ready";  ///< for the next generation
 inline constexpr char part[] = "part";    ///< generation, this rank's part of an all-gather
 inline constexpr char bye[] = "bye";
 // From the coordinator.
-inline constexpr char welcome[] = "welcome";  ///< id, ranks, elastic, settings, ucx
+inline constexpr char welcome[] = "welcome";  ///< id, ranks, elastic, settings, ucx, data
 inline constexpr char refused[] = "refused";  ///< "usage" or "peer", why
 inline constexpr char world[] = "world";      ///< generation, rank, ranks, address, change, hosts
 inline constexpr char parts[] = "parts";      ///< generation, the part of each rank

@@ -77,8 +77,8 @@ void Member::take(const Channel::Message& message) {
   const std::string kind = text_at(message, 0);
   const bool current = number_at(message, 1) == generation_.number;
   if (kind == says::welcome) {
-    welcome_ = {number_at(message, 1), number_at(message, 2), number_at(message, 3) == 1,
-                text_at(message, 4), number_at(message, 5) == 1};
+    welcome_ = {number_at(message, 1), number_at(message, 2),      number_at(message, 3) == 1,
+                text_at(message, 4),   number_at(message, 5) == 1, text_at(message, 6)};
     welcomed_ = true;
   } else if (kind == says::world) {
     generation_ = {number_at(message, 1), number_at(message, 2), number_at(message, 3),
