@@ -252,14 +252,38 @@ std::optional<std::string_view> secret_after(std::string_view name, std::string_
   return value_in(rest);
 }
 
+/// Follows the words of a command, because `-p` means a password only to some programs.
+class ShortOptions {
+ public:
+  /// Returns `--password` for such an option, and any other word as it is.
+  std::string_view spelled_out(std::string_view word) {
+    if (word.empty()) return word;
+    const bool is_password = word == of_password_;
+    const std::string_view program = word.substr(word.rfind('/') + 1);
+    if (program == "sshpass" || (word == "login" && follows_client_))
+      of_password_ = "-p";
+    else if (program == "redis-cli")
+      of_password_ = "-a";
+    else if (is_password || is_among(program, {"ssh", "scp", "sftp", "rsync", "srun", "run"}))
+      of_password_ = {};  // To these, `-p` is a port or a partition.
+    follows_client_ = is_among(program, {"az", "docker", "oc", "podman", "registry", "skopeo"});
+    return is_password ? "--password" : word;
+  }
+
+ private:
+  std::string_view of_password_;
+  bool follows_client_ = false;
+};
+
 std::string without_named_values(std::string_view text) {
   std::string masked;
+  ShortOptions options;
   while (!text.empty()) {
     const std::string_view name = leading(text, is_in_name);
     const std::size_t passed = std::max<std::size_t>(name.size(), 1);
     masked += text.substr(0, passed);
     text.remove_prefix(passed);
-    if (const auto secret = secret_after(name, text)) {
+    if (const auto secret = secret_after(options.spelled_out(name), text)) {
       const auto start = std::size_t(secret->data() - text.data());
       masked.append(text.substr(0, start)).append(mask);
       text.remove_prefix(start + secret->size());
@@ -356,6 +380,7 @@ bool takes_script(std::string_view option) {
 /// Here the end of a value is known, whatever characters it has.
 std::string masked_command(std::vector<std::string> words) {
   std::string_view before;
+  ShortOptions options;
   bool is_remote = false;  // Each word after `ssh` may be a script.
   for (std::string& word : words) {
     word = without_known_tokens(word);
@@ -373,7 +398,7 @@ std::string masked_command(std::vector<std::string> words) {
     else
       word = masked_text(word);
     is_remote = is_remote || word == "ssh";
-    before = word;
+    before = options.spelled_out(word);
   }
   return shell_command(words);
 }

@@ -66,6 +66,14 @@ TEST(WithoutSecrets, KeepsTheRestOfARemoteScript) {
             "ssh host 'HF_TOKEN=REDACTED python a.py'");
 }
 
+TEST(WithoutSecrets, MasksShortOptionsOfTheProgramsThatTakePasswordsThere) {
+  for (const char* pattern :
+       {"/usr/bin/sshpass -p % ssh -p 22 host", "sshpass -f file ssh -p 22 host",
+        "docker login -u me -p % host && docker run -p 80:80 image", "redis-cli -p 6379 -a % ping",
+        "srun -J login -p gpu a"})
+    expect_masked(pattern);
+}
+
 TEST(WithoutSecrets, MasksPasswordsOfUrls) {
   expect_masked("a --db postgresql://me:%@host:5432/runs redis://:%@host", "Made:up@1");
   expect_masked("pip install git+https://x-access-token:%@host/a.git@main");

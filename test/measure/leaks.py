@@ -33,7 +33,7 @@ SECRET_FORMS = [  # A secret takes the place of <>.
     ["--password", "a 'b' <>"], ["--key", "<>"], ["WANDB_API_KEY=<>"],
     ["AWS_SECRET_ACCESS_KEY=<>"], ["+logger.token=<>"], ["hf_<>"], ["--from=ghp_<>"],
     ["sk-<>"], ["https://me:<>@example.org/data"], ["https://example.org/x?a=1&token=<>"],
-    ["-H", "Authorization: Bearer <>"], ["-u", "me:<>"],
+    ["-H", "Authorization: Bearer <>"], ["-u", "me:<>"], ["sshpass", "-p", "<>"],
     ["--config", '{"lr": 0.1, "access_token": "<>"}'],
     ["bash", "-lc", "export HF_TOKEN='<>'; train"], ["sh", "-c", "wandb login <> && train"],
     ["python", "-c", 'import os; os.environ["HF_TOKEN"] = "<>"']]
