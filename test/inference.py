@@ -190,7 +190,8 @@ class Inference(unittest.TestCase):
     def test_augmented_validation_of_a_run_that_steps_ended(self) -> None:
         # Projections of so few channels also need the workaround in nn::Convolution.
         settings = [*IMAGES, *CROP, "model=resnet20", "resnet20.width=2", "epochs=5", "steps=2",
-                    "resnet20.shortcut=projection", "augment_validation=true", "keep_best=true"]
+                    "resnet20.shortcut=projection", "augment_validation=true", "keep_best=true",
+                    "images.background=none"]
         self.image("pets/train/cat/0.png", (16, 16, 4))
         self.assertIn("transparency is dropped in 1 of 6", self.command("train", settings))
         self.assertNotIn("best", self.expect_as_recorded(settings)["weights"])

@@ -183,12 +183,12 @@ std::vector<base::Option> preprocessing_options() {
            "standard deviation of each channel, for normalisation; pixel values are from 0 to 1"},
       {.name = "orientation",
        .kind = Of::word,
-       .fallback = "stored",
+       .fallback = "exif",
        .help = "use photos as they are stored, or turn them upright as their EXIF header says",
        .choices = {"stored", "exif"}},
       {.name = "background",
        .kind = Of::word,
-       .fallback = "none",
+       .fallback = "white",
        .help = "colour behind transparent pixels; none: the alpha channel is dropped",
        .choices = {"none", "white", "black"}}};
 }

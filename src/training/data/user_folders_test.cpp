@@ -143,12 +143,11 @@ TEST_F(UserFolder, WhatAViewerShowsOtherwiseIsReported) {
   write("bright", made::png(photo, made::PngKind::rgb_16));
   write("dark", made::png(made::plain(8, 8, {15}), made::PngKind::grey_16));
   using testing::ContainsRegex;
-  EXPECT_THAT(appearance_warnings(*open()),
+  EXPECT_THAT(appearance_warnings(*open({{"orientation", "stored"}, {"background", "none"}})),
               ElementsAre(ContainsRegex("EXIF.* 1 of 5 .*turned"),
                           ContainsRegex("transparency.* 1 of 5 .*alpha"),
                           ContainsRegex("12 of 16 bits.* 1 of 5 .*dark")));
-  EXPECT_THAT(appearance_warnings(*open({{"orientation", "exif"}, {"background", "white"}})),
-              ElementsAre(HasSubstr("12 of 16 bits")));
+  EXPECT_THAT(appearance_warnings(*open()), ElementsAre(HasSubstr("12 of 16 bits")));
 }
 
 // test/inference.py compares the directions with Pillow's.
