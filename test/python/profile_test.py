@@ -208,6 +208,16 @@ class Models(unittest.TestCase):
             with self.subTest(text), self.assertRaisesRegex((TypeError, ValueError), text):
                 profiled(model, batch, loss=loss)
 
+    def test_only_an_earlier_profile_is_replaced(self) -> None:
+        with tempfile.NamedTemporaryFile("w+") as file:
+            for _ in range(2):
+                profile(mlp(), X, file.name, repeats=1)
+            file.truncate(0)
+            print("mine", file=file, flush=True)
+            self.assertRaisesRegex(ValueError, "no profile", profile, mlp(), X, file.name)
+            file.seek(0)
+            self.assertEqual(file.read(), "mine\n")
+
 
 class Program(unittest.TestCase):
     def test_simulate_reads_the_file(self) -> None:

@@ -29,7 +29,7 @@ def profile(model: torch.nn.Module, batch: Any, path: str | os.PathLike[str] = "
             the device `meta`, or with fake tensors, it needs no memory and is counted, not timed.
         batch: One rank's batch: a tensor, or a tuple or mapping of the model's arguments, with the
             samples along the first dimension.
-        path: The file to write.
+        path: The file to write. It replaces only an earlier profile.
         loss: A function of the output, or of the output and a target, which is the last item of the
             tuple `batch`. The default takes the output's `.loss`, or the mean of a tensor.
         repeats: Each time is the median of this many passes.
@@ -37,6 +37,8 @@ def profile(model: torch.nn.Module, batch: Any, path: str | os.PathLike[str] = "
     file = pathlib.Path(path)
     if file.is_dir() or not file.parent.is_dir():
         raise ValueError(f"path={str(file)!r}: give a file in a folder that exists")
+    if file.is_file() and file.stat().st_size > 0 and not _is_profile(file):
+        raise ValueError(f"path={str(file)!r} is no profile and is not overwritten; name another file")
     if repeats < 1:
         raise ValueError(f"repeats={repeats}: must be at least 1")
     model = unwrapped(model)
@@ -67,6 +69,11 @@ def profile(model: torch.nn.Module, batch: Any, path: str | os.PathLike[str] = "
             row["backward_seconds"] = [backward[number] for _, backward in times.values()]
         lines.append(f"  {_toml(row)},")
     file.write_text("\n".join([*lines, "]\n"]), encoding="utf-8", errors="replace")
+
+
+def _is_profile(file: pathlib.Path) -> bool:
+    with file.open("rb") as opened:
+        return b"by parajoule.torch.profile" in opened.read(4096)
 
 
 def _toml(value: Any) -> str:
