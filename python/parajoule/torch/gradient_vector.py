@@ -187,7 +187,7 @@ class MeanGradients(GradientCopies):
                 part.zero_()
                 self._absent.append(i)
                 continue
-            if gradient.is_sparse or i in self._rows or not gradient.is_contiguous():
+            if gradient.is_sparse or i in self._rows or not _is_dense(gradient, self.parameters[i]):
                 self._others.append(i)
                 gradient = gradient.to_dense() if gradient.is_sparse else gradient
             else:
@@ -263,6 +263,11 @@ class _Lent:
         view = self._make_view()
         self._storage = StorageWeakRef(storage_of(view))
         return view
+
+
+def _is_dense(gradient: torch.Tensor, parameter: torch.Tensor) -> bool:
+    """Whether its elements have memory of their own, unlike those of an expanded tensor."""
+    return gradient.is_contiguous() or gradient.stride() == parameter.stride()
 
 
 def _is_same(gradient: torch.Tensor | None, part: torch.Tensor) -> bool:

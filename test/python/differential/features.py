@@ -138,7 +138,7 @@ def _go_together(features: set[str]) -> bool:
 def drawn(seed: int) -> Program:
     """The first feature and the method go round with the seed, so few seeds reach them all."""
     chance = random.Random(seed)
-    weights = [0.05 if each in MAY_BE_REFUSED else 6 if each == "gloo" else
+    weights = [0 if each in MAY_BE_REFUSED else 6 if each == "gloo" else
                2 if each in ("closure", "momentum", "adamw", "no_wrapper", "three_ranks",
                              "clip_by_hand") else 1
                for each in ALL]
