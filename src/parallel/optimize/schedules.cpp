@@ -204,8 +204,8 @@ std::vector<Option> with_warmup(std::vector<Option> options) {
   options.push_back({.name = "warmup_from",
                      .kind = Kind::word,
                      .fallback = "auto",
-                     .help = "where warm-up begins; auto: at learning_rate if reference_batch_size "
-                             "makes the full rate higher, else at zero",
+                     .help = "where warm-up begins; auto: at learning_rate if the full rate is "
+                             "higher, else at zero",
                      .choices = {"auto", "zero", "learning_rate"}});
   return options;
 }

@@ -4,9 +4,6 @@
 #include <limits>
 #include <type_traits>
 
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
 #include "base/option_text.h"
 #include "parallel/comm/collectives/sums.h"
 #include "parallel/methods/catalog.h"
@@ -153,14 +150,13 @@ std::vector<Key> ranks() {
           "--join`; global_batch_size stays the same; only some methods allow it")
           .is(simulated),
       word("load_balancing", "auto",
-           "fixed: each rank has its own share of an epoch; dynamic: the ranks of an asynchronous "
-           "method draw batches from a common budget, so fast ranks take the work of slow ones; "
-           "auto: dynamic where the method allows it, unless `speeds` or `elastic` is set",
+           "dynamic: the ranks of an asynchronous method draw batches from a common budget, so "
+           "fast ranks take the work of slow ones; auto: wherever that is possible",
            {"auto", "fixed", "dynamic"})
           .is(simulated, result | method),
       key("transport", &E::transport, "auto",
           "what connects the nodes; the secret guards only tls; auto: MPI if it started the ranks, "
-          "ucx if UCX_TLS, UCX_NET_DEVICES or UCX_TCP_PORT_RANGE is set, else tls",
+          "else tls",
           {"auto", "tls", "ucx"})
           .is(not_simulated),
       key("ranks_per_node", &E::ranks_per_node, "",
@@ -177,19 +173,10 @@ std::vector<Key> ranks() {
           .is(simulated, result | column)};
 }
 
-std::string_view help_of_learning_rate() {
-  static const std::string help = [] {
-    std::vector<std::string> defaults;
-    for (const optimize::Entry& optimizer : optimize::optimizers())
-      defaults.push_back(fmt::format("{} for {}", optimizer.learning_rate, optimizer.name));
-    return fmt::format("learning rate at a global batch size of reference_batch_size; left out: {}",
-                       fmt::join(defaults, ", "));
-  }();
-  return help;
-}
-
 std::vector<Key> learning_rate() {
-  return {key("learning_rate", &E::learning_rate, "", help_of_learning_rate())
+  return {key("learning_rate", &E::learning_rate, "",
+              "learning rate at a global batch size of reference_batch_size; left out: 0.1 for "
+              "sgd, 1 for lars, else 0.001")
               .range(0)
               .is(none, result),
           key("reference_batch_size", &E::reference_batch_size, "",

@@ -123,6 +123,7 @@ class TimedMethod : public testing::Test {
     for (Words set : cases) {
       SCOPED_TRACE(fmt::format("{}", set));
       set.insert(set.end(), stragglers.begin(), stragglers.end());
+      set.emplace_back("load_balancing=fixed");  // The loop above takes equal shares.
       const Simulation simulated = simulation(model, set);
       const Outcome outcome = run(simulated.rehearsal);
       const auto [seconds, joules] =
