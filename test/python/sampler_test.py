@@ -147,11 +147,11 @@ class Order(unittest.TestCase):
         sampler.epoch = one
         self.assertEqual(set(map(type, sampler.state_dict().values())), {int, bool})
 
-    def test_a_data_set_that_grows_is_told(self) -> None:
+    def test_a_data_set_that_grows_is_refused(self) -> None:
         data = [0, 1]
         loader = Sampler(data, 1).loader()
         data.append(2)
-        with self.assertWarnsRegex(UserWarning, "has 3 samples now"):
+        with self.assertRaisesRegex(RuntimeError, "has 3 samples now"):
             list(loader)
 
 

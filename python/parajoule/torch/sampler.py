@@ -19,7 +19,6 @@ from parajoule.torch.passes import Passes
 from parajoule.torch.ranks import place
 from parajoule.torch.shares import Position, Shares
 from parajoule.torch.store import asked, has_room, key
-from parajoule.torch.telling import warn
 from parajoule.torch.tracker import NO_BATCH, Tracker
 
 _VERSION = 1
@@ -87,8 +86,9 @@ class Sampler(torch.utils.data.Sampler):
     def __iter__(self) -> Iterator[list[int]]:
         """Yields the indices of each batch that this rank has left in this epoch."""
         if len(self._data) != self._count:
-            warn(f"the data set has {len(self._data)} samples now, but the sampler draws from the "
-                 f"{self._count} that it had at first; make a new Sampler")
+            raise RuntimeError(f"the data set has {len(self._data)} samples now, but the sampler "
+                               f"draws from the {self._count} that it had at first; make a new "
+                               "Sampler")
         start = getattr(_asking, "start", None)
         if start is None:
             start, self._foreign = self._tracker.begin_foreign(), True
