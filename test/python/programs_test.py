@@ -221,11 +221,11 @@ class Buffers(Case):
 
         return self.quietly(program, "synchronous", "local_sgd")
 
-    def test_batchnorm_ends_with_the_mean_of_the_ranks(self) -> None:
-        self.assertEqual(self.running_means((2, 2)), [[16, 16]] * 2)
+    def test_batchnorm_ends_as_under_ddp_or_with_the_mean_of_the_ranks(self) -> None:
+        self.assertEqual(self.running_means((2, 2)), [[11, 11], [16, 16]])
 
     def test_batchnorm_does_not_count_a_rank_without_samples(self) -> None:
-        self.assertEqual(self.running_means((2, 0)), [[11, 11]] * 2)
+        self.assertEqual(self.running_means((0, 2)), [[21, 21]] * 2)
 
 
 class Rows(nn.Embedding):

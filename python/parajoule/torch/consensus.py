@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import gc
 import weakref
-from typing import Collection, Iterator
+from typing import Iterator
 
 import torch
 
@@ -84,22 +84,21 @@ class Consensus:
         tensors = {**{name: shards.local(p) for name, p in self._parameters().items()},
                    **{each.path: each.now() for each in buffers}}
         if self._ranks.all is self._ranks or self._model.stages:
-            return self._values(self._ranks, tensors, statistics, finite)
+            return self._values(self._ranks, tensors, finite)
         # Running statistics differ within a group too.
         others = {name: each for name, each in tensors.items() if name not in statistics}
-        return (self._values(self._ranks, others, (), finite)
-                + self._values(self._ranks.all, statistics, statistics, finite))
+        return (self._values(self._ranks, others, finite)
+                + self._values(self._ranks.all, statistics, finite))
 
-    def _values(self, ranks: Ranks, tensors: dict[str, torch.Tensor], statistics: Collection[str],
-                finite: bool) -> Values:
+    def _values(self, ranks: Ranks, tensors: dict[str, torch.Tensor], finite: bool) -> Values:
         told = ranks.told((finite, self.has_samples, fingerprints.of(tensors)))
         best = max(each[:2] for each in told)
         counted = [rank for rank, each in enumerate(told) if each[:2] == best]
         prints = [each[2] for each in told]
         names = fingerprints.differing(prints)
-        means = [name for name in names
-                 if tensors[name].is_floating_point() and fingerprints.same_shape(prints, name)
-                 and (name in statistics or not self._like_ddp)]
+        means = [] if self._like_ddp else [
+            name for name in names
+            if tensors[name].is_floating_point() and fingerprints.same_shape(prints, name)]
         found = self._means(ranks, [tensors[name] for name in means], counted)
         for name in sorted(set(names) - set(means)):
             found.append(_copied(ranks, tensors[name], prints[counted[0]][name][0], counted[0]))

@@ -31,15 +31,19 @@ def fault(program: Program, name: str, ours: list[Result], ddp: list[Result]) ->
         # PyTorch's C++ gives some warnings only once in a process, so DDP's run may lack them.
         if line not in usual and "Triggered internally" not in line and not _told(mistakes, [[line]]):
             return f"needless warning: {line}"
-    if program.has("rates_differ"):  # DDP's ranks end apart, and finish() takes rank 0's weights.
-        ddp = [ddp[0]._replace(value={key: value if "ignored_parameters" in key else ddp[0].value[key]
-                                      for key, value in each.value.items()}) for each in ddp]
+    # Where DDP's ranks end apart, finish() takes rank 0's values.
+    ddp = [each._replace(value={key: ddp[0].value[key] if _ends_apart(program, key) else value
+                                for key, value in each.value.items()}) for each in ddp]
     for rank, (result, reference) in enumerate(zip(ours, ddp)):
         found = (_not_finite(result.value, reference.value) or _unequal(result.value, ours[0].value)
                  or _unlike_ddp(program, name, result.value, reference.value))
         if found:
             return f"{found} on rank {rank}"
     return None
+
+
+def _ends_apart(program: Program, key: str) -> bool:
+    return "running_" in key or (program.has("rates_differ") and "ignored_parameters" not in key)
 
 
 def _told(causes: list[str], lines: list[list[str]]) -> bool:
@@ -74,8 +78,8 @@ def _unequal(state: State, first: State) -> str | None:
 
 def _unlike_ddp(program: Program, name: str, state: State, reference: State) -> str | None:
     for key, value in state.items():
-        if "running_" in key:  # statistics are the mean of the ranks, and DDP's are rank 0's
-            continue
+        if "running_" in key and (name != "synchronous" or program.has("join")):
+            continue  # They are the ranks' mean; within join(), DDP takes the last rank's.
         if name == "synchronous":
             bound = 0 if program.is_exact else BOUND
         elif key == NORMS:  # Each rank logs its own.
