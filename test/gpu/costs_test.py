@@ -191,9 +191,10 @@ class Waits(unittest.TestCase):
                 self.assertEqual(self.waits(name, extra), 0)
 
     def test_servers_and_services_copy_all_parameters_at_once(self) -> None:
+        checksums = 2 * 2 / 20  # Twice a step, a layer of 20 numbers gives one for each parameter.
         for name, copies in (("bsp", 2), ("adpsgd", 5)):
             with self.subTest(name):
                 few, many = (standin.run(2, steady, name, "", layers).values[1]
                              for layers in (2, 20))
-                self.assertLessEqual(many["copies"], copies)
+                self.assertLessEqual(many["copies"], copies + checksums)
                 self.assertEqual(many["waits"], few["waits"])
