@@ -9,13 +9,15 @@ import unittest
 import warnings
 from collections.abc import Callable
 from typing import Any
+from unittest import mock
 
+import ranks
 import stages
 import torch
 import torch.distributed as dist
 from differential import pool
 from differential.optimizers import Lookahead
-from parajoule.torch import Method
+from parajoule.torch import Method, meetings
 from torch import nn, optim
 from torch.distributed.algorithms.ddp_comm_hooks.default_hooks import allreduce_hook
 from torch.nn.parallel import DistributedDataParallel as DDP
@@ -431,6 +433,55 @@ class Loops(Case):
         for result in run(program, name):
             self.assert_line([result.error], words)
 
+    def test_the_forward_pass_decides_whether_a_wrapper_all_reduces(self) -> None:
+        def program(name: str) -> list[float]:
+            model = DDP(network())
+            optimizer = sgd(model)
+            stepper = optimizer if name == "DDP" else Method(name, model, optimizer)
+            for _ in range(3):
+                optimizer.zero_grad()
+                loss = model(torch.ones(4) + dist.get_rank()).square().sum()
+                with model.no_sync():
+                    loss.backward()
+                nn.utils.clip_grad_norm_(model.parameters(), 0.01)
+                stepper.step()
+            return weights(model)
+
+        self.assert_like_ddp(program)
+
+    def test_a_pass_of_rank_0_alone_is_named(self) -> None:
+        def program(name: str, has_barrier: bool) -> None:
+            model = network()
+            method = Method(name, model, sgd(model))
+            warnings.simplefilter("error")
+            with mock.patch.object(meetings, "_LONG", 0 if has_barrier else 60):
+                for step in range(3 - dist.get_rank()):
+                    backward(model, step)
+                    method.step()
+                dist.barrier() if has_barrier else method.finish()
+
+        for has_barrier, words in ((True, "has waited in backward()"), (False, "method.finish()")):
+            error = ranks.run(2, lambda _, form=has_barrier: program("synchronous", form))[0].error
+            self.assertIn(words, error)
+            self.assertIn("belongs in `with method.no_sync():`", error)
+
+    def test_a_new_method_trains_while_one_that_failed_in_a_pass_is_kept(self) -> None:
+        def fail(_: torch.Tensor) -> None:
+            raise MemoryError
+
+        def program(name: str) -> list[float]:
+            model = nn.Sequential(nn.Linear(4, 200), nn.Linear(200, 200), nn.Linear(200, 1))
+            failed = Method(name, model, sgd(model))
+            backward(model, 0)
+            failed.step()
+            hidden = model[0](torch.ones(4))
+            hidden.register_hook(fail)
+            with contextlib.suppress(MemoryError):
+                model[1:](hidden).backward()
+            return train(name, model, sgd(model), steps=2)
+
+        self.assert_ranks_equal(program, "synchronous")
+
     def test_a_gan_has_a_method_for_each_optimizer(self) -> None:
         self.assert_like_ddp(gan)
         self.assert_ranks_equal(gan, "local_sgd", "asp")
@@ -654,6 +705,19 @@ class Loops(Case):
             scaler.scale(model(torch.ones(4))).backward()
             getattr(scaler, call)(optimizer)
             method.step()
+
+        def test_a_scaler_that_the_method_was_not_given_is_refused(self) -> None:
+            def program(name: str, **options: Any) -> None:
+                model, scaler = network(), torch.amp.GradScaler("cpu")
+                method = Method(name, model, sgd(model), **options)
+                scaler.scale(model(torch.ones(4) + dist.get_rank())).backward()
+                method.step()
+                method.finish()
+
+            for name in ("synchronous", "local_sgd"):
+                self.assert_refused(program, "scaler=GradScaler(enabled=False)", name)
+            self.quietly(lambda name: program(name, scaler=torch.amp.GradScaler(enabled=False)),
+                         "synchronous")
 
         def test_a_scaler_may_not_act_on_one_ranks_gradients(self) -> None:
             for *form, words in [("step", False, True, "scaler=scaler"),

@@ -32,6 +32,7 @@ class Wrappers:
         self._off: list[Any] = []
         self._moved: list[tuple[Any, Any]] = []  # into a group, with their own process groups
         self._synced: list[int] = []  # the passes of each that is off, at the last step
+        self._reduced: list[int] = []  # the same at the last all-reduce
 
     @property
     def ignored(self) -> set[int]:
@@ -71,8 +72,14 @@ class Wrappers:
 
     def would_all_reduce(self) -> bool:
         """Whether one would all-reduce the current backward pass, or the model has none."""
-        return not self._off or any(each.require_backward_grad_sync and each.reducer.passes > before
-                                    for each, before in zip(self._off, self._synced))
+        return not self._off or any(
+            each.reducer.passes > (at_step if each.require_backward_grad_sync else at_all_reduce)
+            for each, at_step, at_all_reduce in zip(self._off, self._synced, self._reduced))
+
+    def end_all_reduce(self) -> None:
+        """DDP decides in the forward pass. So within `no_sync()`, a backward pass all-reduces only
+        if a wrapper has been called outside of it since now."""
+        self._reduced = [each.reducer.passes for each in self._off]
 
     def refusal(self) -> str | None:
         """Why they cannot be switched off, in one line; None if they can."""
@@ -126,7 +133,8 @@ class Wrappers:
 
     def end_step(self) -> None:
         """Only a wrapper that is called again would all-reduce again."""
-        self._synced = [each.reducer.passes for each in self._off]
+        self.end_all_reduce()
+        self._synced = self._reduced
 
 
 def is_all_reduced(model: torch.nn.Module) -> bool:

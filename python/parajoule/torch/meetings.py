@@ -19,6 +19,8 @@ _JOIN = "the end of DDP's join()"
 _CALLS = ["averaged()", "finish()", "state_dict()", "load_state_dict()", "checkpoint()", _JOIN]
 _STEPS = 1 << 40  # more than anybody takes
 _LONG = 60  # seconds
+_PASS = "backward()"
+_OF_PASS = "a backward pass that only some ranks make belongs in `with method.no_sync():`"
 
 
 class Meetings:
@@ -71,6 +73,13 @@ class Meetings:
                     f"{rank} {_named(other)} after {steps}; {self._advice}")
         return [steps for _, steps in told]
 
+    def begin_pass(self) -> None:
+        """A backward pass all-reduces from now on, and so waits for all ranks."""
+        self._waiting = _PASS, time.monotonic()
+
+    def end_pass(self) -> None:
+        self._waiting = None
+
     def join(self) -> None:
         """The end of DDP's `join()`. All ranks must have taken equally many steps."""
         try:
@@ -106,15 +115,18 @@ class Meetings:
         place, steps = divmod(int(asked(lambda store: peek(store, self._key(rank))) or 0), _STEPS)
         met, call = divmod(place, len(_CALLS))
         if met > self._met and steps <= self.steps:
+            of_pass = f", and {_OF_PASS}" if self._waiting and self._waiting[0] == _PASS else ""
             raise Gone(f"rank {rank} waits in {_named(call)} after {steps} steps, but rank "
-                       f"{own} takes step {self.steps + 1}; {self._advice}")
+                       f"{own} takes step {self.steps + 1}; {self._advice}{of_pass}")
 
     def _tell_long_wait(self) -> None:
         """Ranks that wait in a barrier of the program's write nothing down. Only rank 0 tells, as
         the others often wait for its evaluation."""
         if self._ranks.rank == 0 and self._waiting and time.monotonic() > self._waiting[1] + _LONG:
-            warn(f"rank 0 has waited in {self._waiting[0]} for {_LONG} s; all ranks must call it, "
-                 "and so also a framework's function that saves or loads a checkpoint")
+            advice = _OF_PASS if self._waiting[0] == _PASS else (
+                "all ranks must call it, and so also a framework's function that saves or loads a "
+                "checkpoint")
+            warn(f"rank 0 has waited in {self._waiting[0]} for {_LONG} s; {advice}")
             self._waiting = None
 
     def _ended(self) -> list[int]:

@@ -91,7 +91,7 @@ class Method:
         self._rates = Rates(name, self._ranks, self._training, optimizer)
         self._samples.watch(start.model, optimizer, passes)
         self._reducer = (Reducer(self._ranks, self._training, self._samples, self._wrappers,
-                                 self._checks.buffers, passes)
+                                 self._checks.buffers, self._meetings, passes)
                          if traits.gradients_only and group is None else None)
         self._bypass = Bypass(start.model, given, self._training.updates)
         others = {"optimizer": optimizer, "scaler": scaler, "sampler": sampler,

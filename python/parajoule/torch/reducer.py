@@ -11,6 +11,7 @@ import torch
 from parajoule.torch import ddp, library
 from parajoule.torch.backward import BackwardEnd
 from parajoule.torch.buffers import SharedBuffers
+from parajoule.torch.meetings import Meetings
 from parajoule.torch.own_gradients import OwnGradients
 from parajoule.torch.ranks import Ranks
 from parajoule.torch.samples import Samples
@@ -37,7 +38,8 @@ class Reducer:
     """
 
     def __init__(self, ranks: Ranks, training: Training, samples: Samples, wrappers: ddp.Wrappers,
-                 buffers: SharedBuffers, passes: int) -> None:
+                 buffers: SharedBuffers, meetings: Meetings, passes: int) -> None:
+        self._meetings = meetings
         self._ranks, self._training, self._samples = ranks, training, samples
         self._wrappers, self._buffers, self._passes_per_step = wrappers, buffers, passes
         self._gradients, self._model = training.gradients, training.replica.model
@@ -73,8 +75,10 @@ class Reducer:
                                        else [math.inf] * len(self._arrivals))
 
     def _drop_failed_pass(self) -> None:
-        """The program may catch a pass's error, unless the all-reduce had begun."""
-        if self._end is not None and self._training.is_reducing:
+        """The program may catch a pass's error, unless the all-reduce had begun; then it needs a
+        new method."""
+        if (self._end is not None and self._training.is_reducing
+                and not self._gradients.is_superseded):
             raise RuntimeError(INTERRUPTED)
         if self._pass_reduces:
             self._gradients.end_pass()
@@ -115,11 +119,13 @@ class Reducer:
         if not self._training.is_reducing:
             self._begin_all_reduce_of_pass()
         self._end_all_reduce(left)
+        self._meetings.end_pass()
 
     def _begin_all_reduce_of_pass(self) -> None:
         if self._closure is not None:
             self._training.begin_all_reduce(self._closure)
             return
+        self._meetings.begin_pass()
         if self._announces:
             self._count_ranks(in_pass=True)
         self._begin_early_all_reduce(self._samples.of_pass())
@@ -134,6 +140,7 @@ class Reducer:
         self._training.end_all_reduce(left)
         self._gradients.all_reduced(keeps_watching=self._is_first)
         self._buffers.share(self._is_first)
+        self._wrappers.end_all_reduce()
         self._all_reduces, self._has_own = self._all_reduces + 1, False
 
     def _count_ranks(self, in_pass: bool) -> tuple[int, int]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 from typing import Any, Callable, NamedTuple, Sequence
 
 import torch
@@ -14,6 +15,8 @@ from parajoule.torch.replica import Replica
 from parajoule.torch.take_over import TakeOver
 
 _SCALER = getattr(torch.amp, "GradScaler", None) or torch.cuda.amp.GradScaler
+_UNKNOWN_SCALER = ("the method does not know the program's GradScaler; give it to Method(..., "
+                   "scaler=scaler) and call method.step() in place of its step() and update()")
 
 
 class _Cut(NamedTuple):
@@ -55,6 +58,7 @@ class Updates:
         self._stepped = False  # the optimizer, in this step
         self._in_step = False
         self._searched = False  # for other scalers
+        self._may_lack_scaler = scaler is None  # until the first step
         self._states: list[Any] = []  # of the optimizers, which make new ones when they load
         if self._scaler is not None:  # has no scale before, and this rank may begin without a batch
             self._scale()
@@ -79,6 +83,9 @@ class Updates:
                                "after method.take_over(), give Method no scaler")
         if (not are_means) if self.take_over.is_active else changed:
             self.refuse_other_scalers()
+        if self._may_lack_scaler and not self.take_over.is_active:
+            _refuse_scaled_loss()
+        self._may_lack_scaler = False
 
     def _was_called(self, scaler: Any) -> bool:
         """With our optimizer, since its last update."""
@@ -89,9 +96,8 @@ class Updates:
         searched, self._searched = self._searched, True
         if not searched and any(self._was_called(each) for each in instances(_SCALER)
                                 if each is not self._scaler):
-            raise RuntimeError("the method does not know the program's GradScaler; give it to "
-                               "Method(..., scaler=scaler) and call method.step() in place of its "
-                               "step() and update(), or use the callback for your framework")
+            raise RuntimeError(f"{_UNKNOWN_SCALER}, or use the callback for your framework; under "
+                               "synchronous, method.take_over() lets the program keep those calls")
 
     def end_step(self) -> None:
         self._in_step = False
@@ -234,6 +240,18 @@ class _Kept:
         flat, moved = before.reshape(-1), slice(self._cut.begin, self._cut.end)
         flat[moved] = now.reshape(-1)[moved]
         now.copy_(flat.view(now.shape))
+
+
+def _refuse_scaled_loss() -> None:
+    """Without its scaler, a method would apply scaled gradients."""
+    def is_scaled() -> bool:
+        return any(getattr(each, "_scale", None) is not None for each in instances(_SCALER))
+
+    if is_scaled():
+        gc.collect()  # A scaler that the program has dropped does not count.
+        if is_scaled():
+            raise RuntimeError(f"{_UNKNOWN_SCALER}; if it scales another loss, give this Method "
+                               "scaler=GradScaler(enabled=False)")
 
 
 def _has_unscaled(scaler: Any, optimizer: Any) -> bool:
