@@ -267,7 +267,7 @@ class _Lent:
 
 def _is_dense(gradient: torch.Tensor, parameter: torch.Tensor) -> bool:
     """Whether its elements have memory of their own, unlike those of an expanded tensor."""
-    return gradient.is_contiguous() or gradient.stride() == parameter.stride()
+    return bool(gradient.is_contiguous() or gradient.stride() == parameter.stride())
 
 
 def _is_same(gradient: torch.Tensor | None, part: torch.Tensor) -> bool:
