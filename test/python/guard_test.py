@@ -38,7 +38,7 @@ from torch.utils.data import DataLoader
 
 HINTS = ["waits.Waits._collectives", "waits.Waits._count_call", "waits.Waits._report", "waits._watch",
          "checks.Checks._rates", "checks.Checks._seen", "checks.Checks._compare_weights",
-         "consensus.Consensus._copies", "gradients.Gradients._values_differ", "loaded.Loaded._tensors",
+         "consensus.Consensus._copies", "gradients._values_differ", "loaded.Loaded._tensors",
          "method.announce", "optimizers.accumulates", "unfinished._hide_hooks",
          "unfinished.Unfinished._apart"]
 

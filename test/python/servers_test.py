@@ -135,6 +135,9 @@ def resumed(rank: int, options: dict[str, Any]) -> list[list[float]]:
 def statistics(rank: int, name: str) -> list[float]:
     program = Program(rank, name)
     program.train(range(3))
+    if name == "synchronous":  # It would keep those of rank 0.
+        for statistic in (program.model[1].running_mean, program.model[1].running_var):
+            torch.distributed.all_reduce(statistic.div_(2))
     return program.finished()
 
 
