@@ -125,6 +125,7 @@ Machine machine_with(const NamedGpus& gpus) {
 }
 
 void take_data_sheet(Kernels& kernels, const GpuModel& gpu) {
+  kernels.gpu = gpu.name;
   kernels.peak_flops_per_second = gpu.peak_flops_per_second;
   if (gpu.has_only_peak()) return;
   kernels.cudnn_speedup = row_named(gpu_families, gpu.family).cudnn_speedup;

@@ -216,6 +216,7 @@ std::string written_loading(const Machine& machine) {
 std::string written(const std::optional<Kernels>& kernels) {
   if (!kernels) return "";
   std::string text = fmt::format("\n[kernels]\nchecked = {}\n", kernels->checked);
+  if (!kernels->gpu.empty()) text += fmt::format("gpu = \"{}\"\n", kernels->gpu);
   for (const KernelKey& key : kernel_keys)
     text += fmt::format("{} = {}\n", key.name, written(*kernels.*key.member));
   for (const auto& [name, member] : optional_kernel_keys)

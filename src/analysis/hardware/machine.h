@@ -25,6 +25,7 @@ struct Kernels {
   std::optional<double> peak_flops_per_second = {};
   std::optional<double> memory_bound_watts = {}, convolution_watts = {};
   std::map<std::string, double> convolution_flops_per_second = {};  ///< by precision
+  std::string gpu = {};  ///< as the table of GPUs spells it; empty if it is not known
 
   bool operator==(const Kernels&) const = default;
 };

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "analysis/hardware/gpu_table.h"
 #include "analysis/predict/simulate/block_times.h"
 #include "base/error.h"
 #include "parallel/layout/freeze.h"
@@ -133,6 +134,18 @@ base::Seconds total(const std::vector<LayerTime>& layers) {
   return sum;
 }
 
+/// Whether both GPUs are known, and are not variants of one with the same peak, such as `a100` and
+/// `a100-40`. Measured times fit a variant better than counted operations do.
+bool is_another_gpu(const std::string& device, const hardware::Machine& machine) {
+  if (!machine.kernels) return false;
+  const auto measured = hardware::find_gpu(device);
+  const auto simulated = hardware::find_gpu(machine.kernels->gpu);
+  if (!measured || !simulated) return false;
+  const auto chip = [](std::string_view name) { return name.substr(0, name.find('-')); };
+  return chip(measured->name) != chip(simulated->name) ||
+         measured->peak_flops_per_second != simulated->peak_flops_per_second;
+}
+
 }  // namespace
 
 methods::Progress Plan::progress(std::int64_t step) const {
@@ -157,7 +170,8 @@ base::Seconds Plan::update(std::size_t bytes) const {
 bool has_times_for(const layout::Profile& profile, const hardware::Machine& machine,
                    const std::string& precision) {
   const auto& measured = profile.measured;
-  return measured && measured->kind == machine.device_kind && measured->precision == precision;
+  return measured && measured->kind == machine.device_kind && measured->precision == precision &&
+         !is_another_gpu(measured->device, machine);
 }
 
 std::vector<LayerTime> layer_times(const layout::Profile& profile, const hardware::Machine& machine,

@@ -70,7 +70,8 @@ struct Plan {
   base::Seconds update(std::size_t bytes) const;
 };
 
-/// Whether the profile was measured on this kind of device and in this precision, or `tf32`.
+/// Whether the profile was measured on this kind of device and in this precision, or `tf32`, and
+/// not on a GPU that is known to differ from the machine's.
 bool has_times_for(const layout::Profile& profile, const hardware::Machine& machine,
                    const std::string& precision);
 

@@ -122,11 +122,15 @@ std::string source_of_times(const Simulation& s, const layout::Profile& profile)
       "The layers' times follow from their operations and the machine's rates";
   const auto& measured = profile.measured;
   if (!measured) return counted + ".";
-  if (!has_times_for(profile, s.rehearsal.machine, s.format))
-    return fmt::format("{}, because the profile was measured on a {} in {}.", counted,
-                       measured->kind == "gpu" ? "GPU" : "CPU", measured->precision);
-  return fmt::format("The layers' times were measured on {}, with batches of up to {}.",
-                     base::shown(measured->device), measured->batch_sizes.back());
+  const hardware::Machine& machine = s.rehearsal.machine;
+  if (has_times_for(profile, machine, s.format))
+    return fmt::format("The layers' times were measured on {}, with batches of up to {}.",
+                       base::shown(measured->device), measured->batch_sizes.back());
+  if (measured->kind == machine.device_kind && measured->precision == s.format)
+    return fmt::format("{}, because the profile was measured on another GPU, {}.", counted,
+                       base::shown(measured->device));
+  return fmt::format("{}, because the profile was measured on a {} in {}.", counted,
+                     measured->kind == "gpu" ? "GPU" : "CPU", measured->precision);
 }
 
 int cores_of_rank(const Rehearsal& r) {

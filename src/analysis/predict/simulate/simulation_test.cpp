@@ -221,6 +221,22 @@ TEST_F(Simulations, UseMeasuredTimesOnlyInTheirFormat) {
               testing::ThrowsMessage<base::Error>(HasSubstr("measured.precision: must be one of")));
 }
 
+TEST_F(Simulations, UseMeasuredTimesOnlyOnTheirGpu) {
+  std::ofstream("named.toml") << machine("gpu", "kernels.gpu = 'a100'");
+  const auto measure_on = [](const std::string& device) {
+    std::string text = profile(1000000, "float32");
+    std::ofstream("models/one.toml") << text.replace(text.find("'d'") + 1, 1, device);
+  };
+  for (const char* device : {"NVIDIA A100-SXM4-80GB", "NVIDIA A100-PCIE-40GB", "unknown"}) {
+    measure_on(device);
+    EXPECT_NEAR(outcome({}, "named").pass.count(), 6, 1e-9) << device;
+  }
+  measure_on("NVIDIA GeForce RTX 4090");
+  EXPECT_NEAR(outcome({}, "named").pass.count(), 64 * 3e9 / 1e12, 1e-3);
+  EXPECT_THAT(of({}, "named").times, HasSubstr("on another GPU, NVIDIA GeForce RTX 4090"));
+  EXPECT_NEAR(outcome({}).pass.count(), 6, 1e-9) << "this machine does not name its GPU";
+}
+
 TEST_F(Simulations, LoadAtTheRateOfEachThreadThatHasACore) {
   const auto step = [](int threads, const std::string& kind) {
     return outcome({"data=cifar10", fmt::format("loader_threads={}", threads)}, kind)
