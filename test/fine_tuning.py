@@ -197,9 +197,9 @@ class Tiny(Case):
         data = "data=tokens tokens.path=t.npy"
         self.assertIn("raise gpt2.vocabulary", self.command("train e.toml", data, 2))
         data += f" gpt2.vocabulary={len(before) + 2}"
-        said = self.command("train e.toml", data + " freeze=wte")
+        self.assertIn('add "!wte"', self.command("train e.toml", data + " freeze=wte", 2))
+        said = self.command("train e.toml", data + " learning_rate=1e-12")
         self.assertIn(f"the vocabulary grows from {len(before)} to {len(before) + 2} tokens", said)
-        self.assertIn('add "!wte"', said)
         self.command("export e.toml out", data)
         numpy.testing.assert_allclose(tensors_in(self.folder / "out")["transformer.wte.weight"],
                                       [*before, before.mean(0), before.mean(0)], atol=1e-7)

@@ -384,8 +384,9 @@ Fitted first_weights(const experiment::Experiment& experiment, nn::Net& net,
   fitted.warnings = std::move(doubts);
   const auto names = net.body().named_parameters().keys();
   if (fitted.new_tokens && layout::frozen_by(experiment.freeze, names).front())
-    fitted.warnings.emplace_back(
-        "freeze: the model cannot tell its new tokens apart, because wte is frozen; add \"!wte\"");
+    throw experiment::wrong(
+        "freeze: the model cannot tell its new tokens apart while wte is frozen; add \"!wte\", or "
+        "set gpt2.vocabulary to that of the weights");
   if (fitted.new_classes && layout::frozen_by(experiment.freeze, names)[names.size() - 2])
     throw experiment::wrong(
         fmt::format("freeze: the last layer is new and must be trained; add \"!{}\"",
