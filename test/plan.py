@@ -78,6 +78,12 @@ def main() -> None:
         run("train", written, "--set=records=changed", "--set=steps=2")
         run("validate", "changed", status=7)
 
+        text = Path(written).read_text()
+        for records, line, status in (("seeded", "seed = 77", 0), ("edited", "data_fraction = 0.5", 7)):
+            Path(written).write_text(f"{line}\n{text}")
+            run("train", written, f"--set=records={records}")
+            run("validate", records, status=status)
+
 
 if __name__ == "__main__":
     main()

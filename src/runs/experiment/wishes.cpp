@@ -17,6 +17,7 @@
 #include "base/toml.h"
 #include "base/toml_string.h"
 #include "runs/experiment/data_sets.h"
+#include "runs/experiment/planned_work.h"
 #include "runs/experiment/upgrade.h"
 
 namespace parajoule::experiment {
@@ -105,7 +106,7 @@ std::vector<Wish> read_wishes(const std::string& path, const std::string& table)
     throw wrong(
         fmt::format("{}; `parajoule train --example > experiment.toml` writes one", error.what()));
   }
-  return upgraded_wishes(wishes_in(text, path, table), text);
+  return upgraded_wishes(with_edits_marked(wishes_in(text, path, table)), text);
 }
 
 std::string written(const std::vector<Wish>& wishes) {

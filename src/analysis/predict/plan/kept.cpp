@@ -10,6 +10,7 @@
 #include "base/plain_file.h"
 #include "base/text.h"
 #include "base/toml.h"
+#include "runs/experiment/planned_work.h"
 
 namespace parajoule::plan {
 namespace {
@@ -166,9 +167,12 @@ std::string planned_experiment(const Experiment& experiment, const Answer& answe
   if (epochs || table.contains("steps")) table.insert_or_assign("steps", choice.steps);
   table.insert_or_assign("ranks", choice.devices);
   table.insert_or_assign("local_batch_size", choice.setup.batch);
+  std::ostringstream work;
+  work << table;
   table.insert_or_assign(
       "prediction",
-      written({.seconds = choice.seconds, .joules = choice.joules, .label = answer.known.label}));
+      written({.seconds = choice.seconds, .joules = choice.joules, .label = answer.known.label}) +
+          experiment::work_mark(experiment::wishes_in(work.str(), experiment.path)));
   std::ostringstream out;
   out << heading(answer, row) << table << '\n';
   return out.str();

@@ -13,6 +13,7 @@
 #include "base/json.h"
 #include "metering/store/folder.h"
 #include "runs/experiment/keys.h"
+#include "runs/experiment/planned_work.h"
 
 namespace parajoule::plan {
 namespace {
@@ -61,6 +62,8 @@ class Validator {
     if (record.standing != store::Standing::done)
       return leave_out(record, "did not come to its end");
     if (program) return add_program(record, *prediction, work_in(text));
+    if (text.ends_with(experiment::edited_mark))
+      return leave_out(record, "its file was edited after the prediction, which changed its work");
     const experiment::Recorded recorded = settings_in(record);
     for (const store::Setting& setting : record.settings)
       if (setting.origin == "command line" && experiment::changes_work(setting.key, recorded))
