@@ -88,9 +88,11 @@ class StandIn(Case):
         self.assertTrue((self.folder / "out/tokenizer_config.json").exists())
         self.write("e.toml", EXPERIMENT % 4)
         self.command("train e.toml --set tokens.validation=out/val.npy")
-        numbers = self.command("generate e.toml --tokens 5 --prompt 1").split()
+        numbers = self.command("generate e.toml --tokens 5 --prompt 1 --tokenizer none").split()
         self.assertEqual(self.command("generate e.toml --tokens 5 --prompt süß").split(),
                          [("?", "süß", "sour", "END")[int(number)] for number in numbers])
+        made = json.loads(self.command("generate e.toml --tokens 1 --prompt 2 --json"))
+        self.assertEqual(made["tokens"][0], 0, "a number is text, which this tokenizer does not know")
 
     def test_the_export_ends_a_text_as_the_training_did(self):
         self.write("model/tokenizer_config.json",

@@ -105,10 +105,11 @@ void add_generate(CLI::App& app, Chosen& chosen) {
   auto* command = app.add_subcommand("generate", "continue a text with a trained language model");
   const auto arguments = add_inference(*command, chosen);
   add_typed(*command, "--prompt", arguments->prompt, "TEXT",
-            "the text to continue (default: a line end); for data = tokens, also their numbers");
-  add_typed(*command, "--tokenizer", arguments->tokenizer, "NAME",
-            "a tokenizer.json, its folder, or a model in Hugging Face's cache (default: the one "
-            "beside the tokens, or that of start_from)");
+            "the text to continue (default: a line end); without a tokenizer, token numbers");
+  add_typed(
+      *command, "--tokenizer", arguments->tokenizer, "NAME",
+      "a tokenizer.json, its folder, a model in Hugging Face's cache, or none (default: the one "
+      "beside the tokens, or that of start_from)");
   add_typed(*command, "--tokens", arguments->tokens, "N", "number of new tokens (default: 400)")
       ->check(terminal::within(1, 1'000'000));
   add_typed(*command, "--temperature", arguments->temperature, "T",

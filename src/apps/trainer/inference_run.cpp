@@ -119,15 +119,12 @@ std::string printable(const std::string& bytes) {
   return text;
 }
 
-/// A prompt of numbers stands for tokens, unless the user names a tokenizer.
+/// Without a tokenizer, a model of tokens takes and gives their numbers.
 std::optional<std::filesystem::path> tokenizer_for(const train::Inference& inference,
                                                    const InferenceWords& words) {
+  if (words.tokenizer == "none") return {};
   if (!words.tokenizer.empty()) return named_tokenizer(words.tokenizer);
-  auto found = tokenizer_of(inference.experiment, inference.weights);
-  if (!found || train::token_numbers(words.sampling.prompt).empty()) return found;
-  print_warning("the prompt is read as numbers of tokens; for text, add --tokenizer " +
-                found->string());
-  return {};
+  return tokenizer_of(inference.experiment, inference.weights);
 }
 
 }  // namespace
