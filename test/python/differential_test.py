@@ -114,6 +114,10 @@ class Programs(unittest.TestCase):
         self.assertEqual(failures([Program(2264, features, name)
                                    for name in ("hierarchical_parallel_sgd", "pipe_sgd")]), [])
 
+    def test_a_skipped_steps_overflow_is_not_taken_for_equal_data(self) -> None:
+        features = frozenset({"accumulation", "evaluation", "frozen", "own_scaler", "three_ranks"})
+        self.assertEqual(failures([Program(884, features, "synchronous")]), [])
+
     def test_a_server_takes_over_moments_of_mixed_types(self) -> None:
         self.assertEqual(failures([
             Program(2666, frozenset({"mixed_types", "adagrad"}), "backup_workers"),

@@ -75,12 +75,12 @@ class Checks:
 
     def compare(self) -> None:
         """All ranks call it together."""
-        self._is_due = False
         if self._ranks.count == 1:
             return
         seen, buffers, stages = zip(*self._ranks.told((
             self._guard.call(self._seen), fingerprints.of(self.buffers.unshared()),
             list(stages_of(self._model.module)) if self.steps == 1 else [])))
+        self._is_due = False
         for rank, other in enumerate(stages):
             if other != stages[0]:
                 raise RuntimeError(other_stages(0, rank))
@@ -89,7 +89,7 @@ class Checks:
         self.buffers.compare(buffers, self.steps)
 
     def _seen(self) -> _Seen:
-        first = self._gradients.fingerprints if self.steps == 1 else None
+        first = self._gradients.fingerprints if self.steps == 1 and self._is_due else None
         if not self.consensus.has_samples:  # its filler is another rank's sample
             first = None
         sums = fingerprints.read([value for _, value in sorted((first or {}).items())])

@@ -131,6 +131,8 @@ def _go_together(features: set[str]) -> bool:
         return False  # the stand-in of scaler.py serves one optimizer with dense gradients
     if {"scaler", "clip_by_hand"} <= features and features & {"closure", "take_over"}:
         return False  # A program that calls scaler.unscale_() takes the plain step.
+    if {"accumulation", "closure", "data_buffer"} <= features:
+        return False  # `passes` acts as no_sync(), without which DDP broadcasts between the passes.
     return (all(len(features.intersection(group)) <= 1 for group in _ONE_OF)
             and all(features.isdisjoint(_EXCLUDES.get(each, ())) for each in features))
 
