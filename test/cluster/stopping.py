@@ -110,6 +110,7 @@ def stops_and_resumes(bench: Hosts, method: str, step: int) -> None:
     settings = [f"method={method}", f"name={method}", ENDLESS, "checkpoint_every_steps=0",
                 "local_batch_size=2", "learning_rate=0.01", "mlp.hidden=[256]", "threads=1",
                 f"sgd.momentum={0 if method == 'hierarchical_parallel_sgd' else 0.5}"]
+    settings.append("load_balancing=fixed")  # Otherwise ranks finish the batches that they drew.
     if method.startswith("pipeline"):
         settings[settings.index("mlp.hidden=[256]")] = "mlp.hidden=[2048, 256]"
     ranks = bench.on(hosts, settings, f"rank=0 step={step} kind=slow_data seconds=0.001")

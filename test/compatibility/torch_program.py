@@ -85,7 +85,14 @@ class Training:
         return [value for tensor in self.model.state_dict().values()
                 for value in tensor.flatten().tolist()]
 
+    def average_statistics(self) -> None:
+        """The stored results have the ranks' mean, where `synchronous` would show rank 0's."""
+        norm = self.model[1]
+        for statistic in (norm.running_mean, norm.running_var) if self.name == "synchronous" else ():
+            torch.distributed.all_reduce(statistic.div_(torch.distributed.get_world_size()))
+
     def averaged(self) -> list[float]:
+        self.average_statistics()
         with self.method.averaged():
             return self.weights()
 
@@ -105,6 +112,7 @@ class Training:
                             "sampler": self.sampler.state_dict(), "batches": []}
                     if self.name in WITH_CHECKPOINT:
                         seen["checkpoint"] = self.method.checkpoint()
+        self.average_statistics()
         self.method.finish()
         return {**seen, "weights": self.weights()}
 
