@@ -96,8 +96,8 @@ class Updates:
         searched, self._searched = self._searched, True
         if not searched and any(self._was_called(each) for each in instances(_SCALER)
                                 if each is not self._scaler):
-            raise RuntimeError(f"{_UNKNOWN_SCALER}, or use the callback for your framework; under "
-                               "synchronous, method.take_over() lets the program keep those calls")
+            raise RuntimeError(f"{_UNKNOWN_SCALER}, or use the callback for your framework; where "
+                               "backward() all-reduces, method.take_over() lets you keep those calls")
 
     def end_step(self) -> None:
         self._in_step = False
