@@ -118,6 +118,10 @@ class Programs(unittest.TestCase):
         features = frozenset({"accumulation", "evaluation", "frozen", "own_scaler", "three_ranks"})
         self.assertEqual(failures([Program(884, features, "synchronous")]), [])
 
+    def test_a_kept_view_follows_a_gradient_that_is_not_zeroed(self) -> None:
+        features = frozenset({"kept_gradients", "kept_view", "large_layer"})
+        self.assertEqual(failures([Program(1303, features, "synchronous")]), [])
+
     def test_a_server_takes_over_moments_of_mixed_types(self) -> None:
         self.assertEqual(failures([
             Program(2666, frozenset({"mixed_types", "adagrad"}), "backup_workers"),

@@ -48,6 +48,23 @@ class Unused(Case):
         for name, moved in zip(names, self.quietly(program, *names)):
             self.assertLess(max(moved), 1e-6, name)  # A mean of equal values may be rounded.
 
+    if stages.since("2.4", "fused optimizers on CPUs"):
+        def test_fused_sgd_takes_a_parameter_that_is_first_used_later(self) -> None:
+            def program(name: str, fused: bool) -> list[float]:
+                model = nn.ModuleList([network(), network(1)])
+                method = made(name, model, sgd(model, momentum=0.9, fused=fused))
+                for step in range(3):
+                    model.zero_grad(set_to_none=True)
+                    for part in model[:step + 1]:
+                        backward(part, step)
+                    method.step()
+                method.finish()
+                return weights(model)
+
+            torch.testing.assert_close(*(
+                self.quietly(lambda name, fused=fused: program(name, fused), "local_sgd", "bsp")
+                for fused in (True, False)), rtol=0, atol=1e-6)
+
     def test_ranks_agree_on_a_gradient_that_is_zero_where_it_exists(self) -> None:
         def program(name: str) -> list[float]:
             model = nn.ModuleList([network(), network(1)])

@@ -31,8 +31,9 @@ class GradientCopies:
         self._address = address = vectors.running.vector(library.GRADIENT_VECTOR)
         self.whole, self._parts = vectors.vector(address), vectors.parts(address)
 
-    def accumulated(self, i: int) -> None:
-        """Called when a backward pass has added to a large gradient."""
+    def created(self, i: int) -> None:
+        """Called when a backward pass has created a large gradient. Unlike an older one, it may be
+        replaced, because the program cannot have a view of it yet."""
 
     def put(self, numbers: Sequence[int]) -> bool:
         """Gives the method these gradients, with zeros for a parameter that took no part in the
@@ -166,7 +167,7 @@ class MeanGradients(GradientCopies):
         self._absent: list[int] = []
         self._kept: dict[int, torch.Tensor] = {}  # copies of lent parts that the program still uses
 
-    def accumulated(self, i: int) -> None:
+    def created(self, i: int) -> None:
         p, lent = self.parameters[i], self._lent.get(i)
         gradient = p.grad
         if (lent is None or gradient is None or lent.is_used or gradient.is_sparse

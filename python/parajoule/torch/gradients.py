@@ -6,6 +6,7 @@ import weakref
 from typing import Any, Callable, NamedTuple, Sequence
 
 import torch
+from torch.utils.hooks import unserializable_hook
 
 from parajoule.torch import fingerprints
 from parajoule.torch.gradient_vector import GradientCopies
@@ -45,6 +46,9 @@ class Gradients:
         self._left: dict[int, _Left] = {}
         self._guard = hint_guard("comparing gradients")
         self._hooks = [_watch(p, i, weakref.ref(self)) for i, p in enumerate(self._parameters)]
+        self._new: set[int] = set()  # large gradients that the current pass creates
+        self._hooks += [p.register_hook(_watch_creation(i, weakref.ref(self)))
+                        for i, p in enumerate(self._parameters) if self._sizes[i] >= LARGE]
         self._identities = set(map(id, self._parameters))
         self._later: weakref.WeakSet[Gradients] = weakref.WeakSet()
         for earlier in _watching:
@@ -62,12 +66,16 @@ class Gradients:
         """Whether a later method trains some of the same parameters."""
         return any(each in _watching for each in self._later)
 
+    def before_accumulation(self, i: int) -> None:
+        (self._new.add if self._parameters[i].grad is None else self._new.discard)(i)
+
     def notice(self, i: int) -> None:
         arrives = self._arrives()
         if arrives is not None:
             arrives(i)
-        if self._sizes[i] >= LARGE:
-            self._vector.accumulated(i)
+        if i in self._new:
+            self._new.remove(i)
+            self._vector.created(i)
         self.fresh = True
         fingerprint = self._note_left(i)
         if self.fingerprints is not None and fingerprint is not None:
@@ -152,6 +160,15 @@ class _Watched:
 
     def remove(self) -> None:
         self._hook.remove()
+
+
+def _watch_creation(i: int, own: Any) -> Any:
+    def hook(_: Any) -> None:
+        gradients = own()
+        if gradients is not None:
+            gradients.before_accumulation(i)
+
+    return unserializable_hook(hook)
 
 
 def _watch(p: torch.nn.Parameter, i: int, own: Any) -> Any:

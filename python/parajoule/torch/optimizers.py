@@ -136,3 +136,13 @@ def sparse_only(optimizer: Any) -> set[int]:
     """The ids of the parameters whose optimizer refuses dense gradients."""
     return {id(p) for each in nested(optimizer) if isinstance(each, torch.optim.SparseAdam)
             for p in parameters_of(each)}
+
+
+def complete_momentum(optimizer: Any) -> None:
+    """Fused SGD fails if only some parameters get their first gradient, as unused ones do."""
+    for group in optimizer.param_groups:
+        if group.get("fused") and group.get("momentum"):
+            used = [p for p in group["params"] if p.grad is not None]
+            new = [p for p in used if optimizer.state[p].get("momentum_buffer") is None]
+            for p in new if len(new) < len(used) else ():
+                optimizer.state[p]["momentum_buffer"] = torch.zeros_like(p)

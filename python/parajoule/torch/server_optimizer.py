@@ -62,6 +62,7 @@ class ServerOptimizer:
         if longest is not None:
             torch.nn.utils.clip_grad_norm_(self._parameters, longest)
         for each in optimizers.members(self._optimizer):
+            optimizers.complete_momentum(each)
             each.step()
 
     def parameter_states(self) -> ParameterStates:

@@ -169,6 +169,8 @@ class Updates:
         if self.longest is not None:
             self.clip(self._clipped, self.longest)
         for each in members:
+            if not isinstance(each, _Still):
+                optimizers.complete_momentum(each)
             if scaler is None:
                 each.step()
             elif any(p.grad is not None for p in optimizers.parameters_of(each)):
