@@ -83,7 +83,7 @@ TEST(WithoutSecrets, MasksPasswordsOfUrls) {
 TEST(WithoutSecrets, MasksWellKnownTokensAnywhere) {
   for (const char* prefix : {"hf_", "ghp_", "github_pat_1_", "glpat-", "sk-", "sk-proj-a-", "AKIA",
                              "AIza", "xoxb-1-", "wandb_v1_", "eyJa.b."})
-    expect_masked("a % -t % x=%,y /tmp/%/z", prefix + made_up);
+    expect_masked("a % -t % x=%,y /data/%/z", prefix + made_up);
 }
 
 TEST(WithoutSecrets, MasksOnlyRandomValuesOfAmbiguousNames) {
