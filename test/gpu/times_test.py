@@ -19,11 +19,14 @@ from collections.abc import Callable, Iterable
 from typing import Any
 from unittest import mock
 
+import recording
 import standin
 import torch
 import torch.distributed as dist
 from parajoule.phases import marks
-from parajoule.phases.spans import COMPILATION, INFERENCE, REPLAY, WAITING
+from parajoule.phases.naming import INFERENCE
+from parajoule.phases.table import COMPILATION, REPLAY
+from parajoule.phases.table import WAIT as WAITING
 from torch import cuda, nn
 from torch.distributed.algorithms.ddp_comm_hooks.default_hooks import fp16_compress_hook
 from torch.distributed.fsdp import fully_shard
@@ -47,13 +50,11 @@ class Told:
 
     def read(self, line: str) -> None:
         kind, *words = line.split()
-        if kind == "P":
-            self.times[words[2]] += float(words[1]) - float(words[0])
-        elif kind == "S":
+        if kind == "S":
             self.steps.append((words[1], int(words[3])))
         elif kind == "F":
             self.facts[words[0]] = " ".join(words[1:])
-        elif kind != "R":
+        elif kind not in "RPX":
             self.said.append(line)
 
     def sampled(self, function: Callable[..., Any]) -> float:
@@ -82,6 +83,7 @@ def recorded(program: Callable[[], Any], ranks: int = 1) -> list[Told]:
         file, = folder.glob(f"{os.getpid()}-torch-*")
         for line in file.read_text().splitlines():
             told.read(line)
+        told.times = recording.seconds_in(recording.lines_in(file.read_text()))
         return told
 
     return standin.run(ranks, body).values

@@ -14,7 +14,6 @@ import stages
 
 # The step of this optimizer is one graph, in which no mark can stand.
 UNSEEN_UPDATES = {"own_optimizer"}
-UNKNOWN_SAMPLES = {"saving_in_the_loss"}
 
 
 def outcomes(mode):
@@ -40,7 +39,7 @@ class Compiled(unittest.TestCase):
                 continue
             with self.subTest(name):
                 self.assertIsNone(measured["error"])
-                self.assertEqual(measured["samples"], ["?" if name in UNKNOWN_SAMPLES else "3"] * 4)
+                self.assertEqual(measured["samples"], ["3"] * 4)
                 self.assertEqual(bool(measured["warnings"]), name in UNSEEN_UPDATES)
 
 

@@ -210,11 +210,15 @@ class Padding(Case):
         ids = mask([2, 4, 3, 3], 10)
         for batch in (ids, ids.flip(1), ids.t()):
             self.assertEqual(self.facts([[batch]] * 2, 0), ["0.700", "fixed"])
-        for batch, index in ((ids, None), (ids, 5), (torch.cat([ids, ids], 1), 0)):
+        for batch, index in ((ids[:, :7], None), (ids, 5), (torch.cat([ids, ids], 1), 0)):
             self.assertEqual(self.facts([[batch]] * 2, index), [None, None])
 
+    def test_without_a_mask_or_an_index_a_token_that_fills_the_end_shows_it(self):
+        self.assertEqual(self.facts([[mask([2, 4, 3, 3], 10)]] * 2), ["0.700", "fixed"])
+
     def test_a_share_of_only_some_batches_is_withdrawn(self):
-        self.assertEqual(self.facts([(text(2, 4), mask([1, 1], 4)), [text(2, 4)]]), ["?", "?"])
+        self.assertEqual(self.facts([(text(2, 4), mask([1, 1], 4)), (text(2, 4), mask([1, 0], 4))]),
+                         ["?", "?"])
 
     def test_an_additive_mask_is_not_read(self):
         self.assertEqual(self.facts([(text(2, 4), 1e9 * (mask([1, 1], 4) - 1))]), [None, None])

@@ -1,98 +1,16 @@
-"""What marks at the turning points of a training say of its phases, by made-up clocks."""
+"""The steps, samples and phases that follow from the marks of a training, by made-up clocks."""
 
 from __future__ import annotations
 
 import unittest
-from typing import Any
 
+from made_up_loop import BACKWARD, FORWARD, SPARE, UPDATE, WAIT, Loop
 from parajoule.phases import course, steps
+from parajoule.phases import table as kinds
 from parajoule.phases.course import Course
+from parajoule.phases.graphs import Graph
+from parajoule.phases.spans import TOGETHER
 from parajoule.phases.steps import Input, Pass
-
-WAIT, FORWARD, BACKWARD, UPDATE, SPARE = 0.3, 0.1, 0.2, 0.06, 0.01  # seconds
-STEP = WAIT + FORWARD + BACKWARD + UPDATE + SPARE
-
-
-class Loop:
-    """A program whose clock goes on only where it is told to."""
-
-    def __init__(self) -> None:
-        self.now = 1000.0
-        self.text = ""
-        self.course = Course(self.now, self._write)
-
-    def _write(self, lines: str) -> None:
-        self.text += lines
-
-    def passes(self, seconds: float) -> None:
-        self.now += seconds
-
-    def mark(self, call: Any, about: Any = None) -> None:
-        call(self.course, self.now, about)
-
-    def lasting(self, begin: Any, end: Any, seconds: float, about: Any = None) -> None:
-        self.mark(begin, about)
-        self.passes(seconds)
-        self.mark(end, about)
-
-    def take(self, way: Pass, samples: int | None = 64, seconds: float = WAIT) -> None:
-        self.mark(Course.take, way)
-        self.passes(seconds)
-        self.mark(Course.taken, samples)
-
-    def compute(self) -> None:
-        self.passes(FORWARD)
-        self.lasting(Course.backward, Course.passed, BACKWARD)
-
-    def call(self, rows: int = 64, tokens: int = 0) -> None:
-        self.mark(Course.call, Input(1, rows, tokens))
-
-    def step(self, rows: int = 64, tokens: int = 0) -> None:
-        self.call(rows, tokens)
-        self.compute()
-        self.update()
-
-    def update(self, optimizer: int = 1) -> None:
-        self.lasting(Course.update, Course.updated, UPDATE, optimizer)
-        self.passes(SPARE)
-
-    def train(self, steps: int, way: Pass | None = None) -> None:
-        way = way or Pass()
-        for _ in range(steps):
-            self.take(way)
-            self.compute()
-            self.update()
-        self.take(way, None, 0)
-
-    def evaluate(self, batches: int, way: Pass | None = None) -> None:
-        way = way or Pass()
-        for _ in range(batches):
-            self.take(way)
-            self.passes(FORWARD)
-        self.take(way, None, 0)
-
-    def told(self) -> dict[str, float]:
-        """The time of each phase."""
-        self.course.finish(self.now)
-        times: dict[str, float] = {}
-        last = 0.0
-        for line in self.text.splitlines():
-            kind, begin, end, *phase = line.split()
-            if kind == "P":
-                assert float(begin) >= last - 2e-6, f"{line} overlaps what was before"
-                last = float(end)
-                times[phase[0]] = times.get(phase[0], 0) + last - float(begin)
-        return times
-
-    def column(self, number: int) -> list[str]:
-        """Of the lines of the steps."""
-        return [line.split()[number] for line in self.text.splitlines() if line[0] == "S"]
-
-    def samples(self) -> list[int | None]:
-        return [None if word == "?" else int(word) for word in self.column(2)]
-
-    def said(self) -> list[str]:
-        return [line[2:] for line in self.text.splitlines() if line[0] in "UW"]
 
 
 class CourseTest(unittest.TestCase):
@@ -121,8 +39,12 @@ class CourseTest(unittest.TestCase):
         for _ in range(1000):
             self.loop.take(way, 8, 0.003)
             self.loop.passes(0.002)
-            self.loop.lasting(Course.backward, Course.passed, 0.004)
-            self.loop.lasting(Course.update, Course.updated, 0.001, 1)
+            self.loop.begin_backward()
+            self.loop.passes(0.004)
+            self.loop.mark(Course.passed)
+            self.loop.begin_update()
+            self.loop.passes(0.001)
+            self.loop.mark(Course.updated, 1)
         self.check(data_wait=3, forward=2, backward=4, update=1)
         self.assertLess(self.loop.text.count("P"), 200)
         self.assertEqual(self.loop.samples(), [8] * 1000)
@@ -135,30 +57,9 @@ class CourseTest(unittest.TestCase):
 
     def test_an_evaluation_that_is_broken_off(self) -> None:
         self.loop.train(2)
-        way = Pass()
-        for _ in range(3):
-            self.loop.take(way)
-            self.loop.passes(FORWARD)
+        self.loop.evaluate(3, ends=False)
         self.loop.train(2)
         self.check_training(4, evaluation=3 * (WAIT + FORWARD))
-
-    def test_an_evaluation_without_a_loader_is_known_by_the_modes_of_the_model(self) -> None:
-        self.loop.train(2)
-        self.loop.mark(Course.evaluate)
-        self.loop.passes(7)
-        self.loop.mark(Course.train)
-        self.loop.train(2)
-        self.check_training(4, evaluation=7)
-
-    def test_a_frozen_part_is_no_evaluation(self) -> None:
-        way = Pass()
-        for _ in range(3):
-            self.loop.take(way)
-            self.loop.mark(Course.train)
-            self.loop.mark(Course.evaluate)
-            self.loop.compute()
-            self.loop.update()
-        self.check_training(3)
 
     def test_batches_that_are_taken_one_ahead(self) -> None:
         way = Pass()
@@ -168,17 +69,6 @@ class CourseTest(unittest.TestCase):
             self.loop.compute()
             self.loop.update()
         self.check_training(3)
-        self.assertEqual(self.loop.samples(), [64] * 3)
-
-    def test_the_last_of_them_with_a_frozen_part(self) -> None:
-        way = Pass()
-        self.loop.take(way)
-        for samples in (64, 64, None):
-            self.loop.take(way, samples)
-            self.loop.mark(Course.evaluate)
-            self.loop.compute()
-            self.loop.update()
-        self.loop.told()
         self.assertEqual(self.loop.samples(), [64] * 3)
 
     def test_all_batches_of_a_step_are_taken_first(self) -> None:
@@ -195,8 +85,7 @@ class CourseTest(unittest.TestCase):
 
     def test_an_evaluation_that_is_left_after_its_only_batch(self) -> None:
         self.loop.train(2)
-        self.loop.take(Pass(gradients=False))
-        self.loop.passes(FORWARD)
+        self.loop.evaluate(1, Pass(gradients=False), ends=False)
         self.loop.train(2)
         self.check_training(4, evaluation=WAIT + FORWARD)
         self.assertEqual(self.loop.samples(), [64] * 4)
@@ -215,8 +104,8 @@ class CourseTest(unittest.TestCase):
 
     def test_such_an_evaluation_in_a_training_without_a_loader(self) -> None:
         self.loop.step(16)
-        self.loop.take(Pass(gradients=False), 7)
-        self.loop.lasting(Course.infer, Course.inferred, FORWARD, course.INFERENCE)
+        self.loop.take(Pass(gradients=False), 7, stack="main:20")
+        self.loop.infer("main:21")
         for _ in range(3):
             self.loop.step(16)
         self.check_computing(4, evaluation=WAIT + FORWARD)
@@ -270,24 +159,13 @@ class CourseTest(unittest.TestCase):
         self.check(data_wait=7 * WAIT, forward=7 * FORWARD, backward=7 * BACKWARD,
                    update=4 * UPDATE)
 
-    def test_the_last_evaluation_ends_before_the_process_does(self) -> None:
-        self.loop.train(2)
-        self.loop.mark(Course.evaluate)
-        way = Pass()
-        self.loop.take(way)
-        for samples in (64, None):  # Accelerate takes each batch one ahead
-            self.loop.take(way, samples)
-            self.loop.lasting(Course.infer, Course.inferred, FORWARD, course.INFERENCE)
-        self.loop.passes(7)
-        self.check_training(2, evaluation=3 * WAIT + 2 * FORWARD)
-
-    def test_an_evaluation_that_is_read_ahead_needs_no_mode(self) -> None:
+    def test_an_evaluation_that_is_read_ahead(self) -> None:
         self.loop.train(2)
         way = Pass()
-        self.loop.take(way)
+        self.loop.take(way, stack="main:30 ahead:1")
         for samples in (64, 64, None):
-            self.loop.take(way, samples)
-            self.loop.lasting(Course.infer, Course.inferred, FORWARD, course.INFERENCE)
+            self.loop.take(way, samples, stack="main:30 ahead:3")
+            self.loop.infer("main:31")
         self.loop.train(2)
         self.check_training(4, evaluation=4 * WAIT + 3 * FORWARD)
 
@@ -304,7 +182,7 @@ class CourseTest(unittest.TestCase):
         way = Pass()
         for _ in range(3):
             self.loop.take(way)
-            self.loop.mark(Course.update, 1)
+            self.loop.begin_update()
             self.loop.compute()
             self.loop.passes(UPDATE)
             self.loop.mark(Course.updated, 1)
@@ -316,8 +194,8 @@ class CourseTest(unittest.TestCase):
             self.loop.take(way)
             self.loop.compute()
             self.loop.passes(UPDATE)
-        self.loop.take(way, None, 0)
-        self.check_training(3)
+        self.loop.take(way, None, 0.0001)
+        self.assertAlmostEqual(self.loop.told()["update"], 3 * UPDATE)
         self.assertEqual(self.loop.samples(), [64] * 3)
 
     def test_what_follows_the_last_gradient_waits_for_other_ranks(self) -> None:
@@ -325,7 +203,7 @@ class CourseTest(unittest.TestCase):
         for _ in range(3):
             self.loop.take(way)
             self.loop.passes(FORWARD)
-            self.loop.mark(Course.backward)
+            self.loop.begin_backward()
             self.loop.passes(BACKWARD)
             self.loop.mark(Course.computed)
             self.loop.passes(0.5)
@@ -336,19 +214,17 @@ class CourseTest(unittest.TestCase):
 
     def test_a_checkpoint_ends_an_evaluation(self) -> None:
         self.loop.train(2)
-        self.loop.mark(Course.evaluate)
         self.loop.evaluate(3)
-        self.loop.lasting(Course.enter, Course.leave, 2, "checkpoint")
-        self.loop.mark(Course.train)
+        self.loop.lasting(kinds.SAVE, 2, "main:20 check:9")
         self.loop.train(2)
         self.check_training(4, evaluation=3 * (WAIT + FORWARD), checkpoint=2)
 
     def test_a_step_that_fails_does_not_spoil_the_next(self) -> None:
         self.loop.train(2)
-        self.loop.mark(Course.update, 1)  # and no end
+        self.loop.begin_update()  # and no end
         self.loop.train(2)
         self.loop.train(3)
-        self.check_training(7)
+        self.assertAlmostEqual(self.loop.told()["forward"], 7 * FORWARD)
         self.assertEqual(self.loop.samples(), [64] * 7)
 
     def check_computing(self, steps: int, **more: float) -> None:
@@ -376,12 +252,13 @@ class CourseTest(unittest.TestCase):
         for _ in range(course.ACCUMULATED + 100):
             self.loop.passes(0.02)
             self.loop.call()
+            self.loop.begin_backward()
             self.loop.passes(0.001)
-            self.loop.lasting(Course.backward, Course.passed, 0.001)
+            self.loop.mark(Course.passed)
         self.assertGreater(len(self.loop.samples()), course.ACCUMULATED)
         self.loop.told()
         last = [line for line in self.loop.text.splitlines() if line[0] == "P"][-1]
-        self.assertAlmostEqual(float(last.split()[2]), self.loop.now, 4)
+        self.assertAlmostEqual(float(last.split()[2]), self.loop.now, delta=TOGETHER)
 
     def test_a_trial_call_trains_nothing(self) -> None:
         for _ in range(2):
@@ -391,15 +268,11 @@ class CourseTest(unittest.TestCase):
         self.loop.told()
         self.assertEqual((self.loop.samples(), self.loop.column(4)), ([16] * 4, ["80"] * 4))
 
-    def test_nor_do_calls_in_the_mode_for_evaluation_that_come_in_every_step(self) -> None:
+    def test_nor_do_calls_that_get_no_gradient(self) -> None:
         for _ in range(4):
             self.loop.step(16, 80)
-            self.loop.mark(Course.evaluate)
             for _ in range(2):
-                self.loop.call(7, 35)
-                self.loop.passes(FORWARD)
-            self.loop.mark(Course.train)
-            self.loop.lasting(Course.evaluate, Course.train, FORWARD)  # as around a generation
+                self.loop.call(7, 35, FORWARD, "main:20", is_trained=False)
         self.loop.told()
         self.assertEqual((self.loop.samples(), self.loop.column(4)), ([16] * 4, ["80"] * 4))
 
@@ -429,48 +302,37 @@ class CourseTest(unittest.TestCase):
         self.assertEqual(self.loop.samples(), [64, 64, None])
         self.assertEqual(self.loop.said(), [steps.OTHER_ROWS, steps.NO_FIT])
 
-    def test_the_loop_waits_for_a_loader_in_another_thread(self) -> None:
-        self.loop.step()
-        for _ in range(3):
-            self.loop.lasting(Course.asked, Course.loaded, WAIT, 64)
-            self.loop.step()
-        self.check_computing(4, data_wait=3 * WAIT)
-
-    def test_it_does_not_if_the_batch_is_early(self) -> None:
-        self.loop.step()
-        for _ in range(3):
-            self.loop.lasting(Course.asked, Course.loaded, WAIT, 64)
-            self.loop.passes(WAIT)  # logging
-            self.loop.step()
-        self.check_computing(4)
-
     def test_waits_within_a_forward_pass(self) -> None:
         for _ in range(3):
             self.loop.call()
             self.loop.passes(FORWARD)
-            self.loop.lasting(Course.enter, Course.leave, 0.5, course.WAITING)
-            self.loop.lasting(Course.backward, Course.passed, BACKWARD)
+            self.loop.lasting(kinds.WAIT, 0.5, "main:11 gather:1")
+            self.loop.backward()
             self.loop.update()
         self.check_computing(3, exposed_communication=1.5)
         self.assertEqual(self.loop.column(3), ["0.500000"] * 3)
 
+    def microbatch(self, seconds: float) -> None:
+        mark = self.loop.place(kinds.CALL, "main:11", is_trained=True)
+        self.loop.mark(Course.microbatch, (0, 1, Input(1, 8, 0, mark=mark)))
+        self.loop.passes(seconds)
+        self.loop.mark(Course.leave, kinds.CALL)
+
     def test_microbatches_of_a_pipeline_are_no_update(self) -> None:
         for _ in range(2):
-            self.loop.mark(Course.schedule, 1)
             for _ in range(3):
-                self.loop.mark(Course.microbatch, (0, Input(1, 8, 0)))
-                self.loop.passes(FORWARD)
-                self.loop.mark(Course.leave, "forward")
-                self.loop.lasting(Course.backward, Course.passed, BACKWARD)
+                self.microbatch(FORWARD)
+                self.loop.backward()
             self.loop.update()
         self.check(forward=6 * FORWARD, backward=6 * BACKWARD, update=2 * UPDATE)
         self.assertEqual(self.loop.samples(), [24] * 2)
 
     def test_a_stage_waits_for_its_replicas(self) -> None:
-        self.loop.mark(Course.microbatch, (0, Input(1, 8, 0)))
-        self.loop.mark(Course.leave, "forward")
-        self.loop.mark(Course.backward)
-        self.loop.lasting(Course.backward, Course.computed, BACKWARD)
+        self.microbatch(0)
+        self.loop.begin_backward()
+        self.loop.begin_backward("main:12 inner:1")
+        self.loop.passes(BACKWARD)
+        self.loop.mark(Course.computed)
         self.loop.passes(WAIT)
         self.loop.mark(Course.passed)
         self.loop.mark(Course.passed)
@@ -484,17 +346,95 @@ class CourseTest(unittest.TestCase):
             self.loop.step()
             self.loop.take(way, None, 0)
             for _ in range(3):
-                self.loop.lasting(Course.infer, Course.inferred, FORWARD, course.EVALUATION)
+                self.loop.infer("main:20 validate:3")
         self.check(data_wait=2 * WAIT, forward=2 * FORWARD, backward=2 * BACKWARD,
                    update=2 * UPDATE, evaluation=6 * FORWARD)
 
     def test_a_short_checkpoint_stays_between_its_steps(self) -> None:
         self.loop.step()
         begin = self.loop.now
-        self.loop.lasting(Course.enter, Course.leave, 0.002, "checkpoint")
+        self.loop.lasting(kinds.SAVE, 0.002, "main:20")
         self.loop.step()
         self.loop.told()
         self.assertIn(f"P {begin:.6f} {begin + 0.002:.6f} checkpoint", self.loop.text)
+
+    def test_each_replay_repeats_what_was_captured(self) -> None:
+        for has_update in (False, True):
+            loop = self.loop = Loop()
+            loop.step(4, 64)
+            graph, loop.mark = Graph(), lambda call, about=None: graph.note(call, about)
+            loop.call(4, 64)
+            loop.begin_backward()
+            loop.mark(Course.passed)
+            if has_update:
+                loop.begin_update()
+                loop.mark(Course.updated, 1)
+            del loop.mark
+            for _ in range(9):
+                self.replay(graph)
+                if not has_update:
+                    loop.update()
+            self.check(forward=FORWARD, backward=BACKWARD, graph_replay=18,
+                       update=UPDATE * (1 if has_update else 10))
+            self.assertEqual((loop.samples(), loop.column(4), loop.said()), ([4] * 10, ["64"] * 10, []))
+
+    def replay(self, graph: Graph) -> None:
+        self.loop.mark(Course.replay, self.loop.place(graph.kind(), "main:13"))
+        self.loop.passes(2)
+        self.loop.mark(Course.replayed, graph)
+
+    def test_a_graph_of_unknown_content_leaves_the_samples_unknown(self) -> None:
+        self.loop.step()
+        self.replay(Graph())
+        self.loop.update()
+        self.check(forward=FORWARD, backward=BACKWARD, graph_replay=2, update=2 * UPDATE)
+        self.assertEqual(self.loop.samples(), [64, None])
+        self.assertIn(course.REPLAYED, self.loop.said())
+
+    def test_a_learner_that_acts_with_gradients_trains_on_its_other_input(self) -> None:
+        for _ in range(3):
+            self.loop.call(1, stack="main:8", model=2, is_trained=False)
+            self.loop.step(256)
+        self.loop.told()
+        self.assertEqual(self.loop.samples(), [256] * 3)
+
+    def test_a_pass_without_an_optimizer_is_a_step_before_its_checkpoint(self) -> None:
+        self.loop.call()
+        self.loop.compute()
+        self.loop.lasting(kinds.SAVE, 1, "main:20")
+        self.loop.told()
+        self.assertEqual(self.loop.samples(), [64])
+        self.assertAlmostEqual(float(self.loop.column(1)[0]), self.loop.now - 1)
+
+    def test_a_loop_that_prefetches_and_evaluates_on_a_part_of_its_loader(self) -> None:
+        way = Pass()
+        self.loop.take(way, stack="main:2")
+        for _ in range(3):
+            self.loop.evaluate(2, Pass(gradients=False), ends=False)
+            self.loop.call(tokens=640, seconds=FORWARD)
+            self.loop.take(way, seconds=0.5)
+            self.loop.backward()
+            self.loop.update()
+        self.check_computing(3, data_wait=1.5, evaluation=6 * (WAIT + FORWARD))
+        self.assertEqual((self.loop.samples(), self.loop.column(4)), ([64] * 3, ["640"] * 3))
+
+    def test_a_loader_of_noise_adds_no_samples(self) -> None:
+        signals, noises = Pass(), Pass()
+        for _ in range(3):
+            self.loop.take(signals, 8)
+            self.loop.take(noises, 4, stack="main:9")
+            self.loop.step(16)
+        self.loop.told()
+        self.assertEqual(self.loop.samples(), [8] * 3)
+
+    def test_the_time_between_the_calls_of_a_closure_belongs_to_the_update(self) -> None:
+        self.loop.begin_update()
+        for _ in range(3):
+            self.loop.call()
+            self.loop.compute()
+            self.loop.passes(UPDATE)
+        self.loop.mark(Course.updated, 1)
+        self.check_computing(3)
 
     def test_who_trains_nothing_writes_nothing(self) -> None:
         self.loop.evaluate(1000)

@@ -13,8 +13,9 @@ import weakref
 from typing import Any
 
 from backports import TestCase
-from course_test import BACKWARD, FORWARD, UPDATE, Loop
-from parajoule.phases import course, device, flops, gpus, recorder
+from made_up_loop import BACKWARD, FORWARD, UPDATE, Loop, stack_of
+from parajoule.phases import device, flops, gpus, recorder
+from parajoule.phases import table as kinds
 from parajoule.phases.course import Course
 from parajoule.phases.steps import Pass
 
@@ -99,14 +100,14 @@ class DeviceTest(TestCase):
             call(self.loop.course, at, about)
 
     def step(self, way: Pass, wait: float) -> None:
-        self.mark(Course.take, way)
+        self.mark(Course.take, (way, self.loop.place(kinds.LOADER, "main:10")))
         self.loop.passes(wait)
         self.mark(Course.taken, 64)
         self.gpu.launch(FORWARD)
-        self.mark(Course.backward)
+        self.mark(Course.backward, self.loop.place(kinds.BACKWARD, "main:12", follows_graph=True))
         self.gpu.launch(BACKWARD)
         self.mark(Course.passed)
-        self.mark(Course.update, 1)
+        self.mark(Course.update, self.loop.place(kinds.UPDATE, "main:13"))
         self.gpu.launch(UPDATE)
         self.mark(Course.updated, 1)
         self.hand_on(last=False)
@@ -137,12 +138,24 @@ class DeviceTest(TestCase):
 
     def test_a_wait_of_the_gpu_takes_the_program_no_time(self) -> None:
         self.step(Pass(), 0)
-        self.marks.append((self.loop.now, 0, Course.enter, course.WAITING, self.device.event()))
+        mark = self.loop.place(kinds.WAIT, "main:20")
+        self.marks.append((self.loop.now, 0, Course.enter, (kinds.WAIT, mark), self.device.event()))
         self.gpu.launch(3)
-        self.mark(Course.leave, course.WAITING)
+        self.mark(Course.leave, kinds.WAIT)
         self.loop.passes(100)
         self.hand_on(last=True)
-        self.assertAlmostEqual(self.loop.told()[course.WAITING], 3)
+        self.assertAlmostEqual(self.loop.told()[kinds.WAIT], 3)
+
+    def test_a_host_clock_that_runs_fast_makes_no_time_between_the_steps(self) -> None:
+        elapsed, way = Event.elapsed_time, Pass()
+        self.enterContext(unittest.mock.patch.object(
+            Event, "elapsed_time", lambda *events: elapsed(*events) / 1.07))
+        for _ in range(50):
+            self.step(way, 0)
+            self.loop.now = self.gpu.free  # The program reads the loss.
+        self.hand_on(last=True)
+        found = self.loop.told()
+        self.assertAlmostEqual(found["backward"] / BACKWARD / 50, 1, delta=0.01)
 
     def test_no_events_while_a_graph_is_captured(self) -> None:
         way = Pass()
@@ -170,7 +183,7 @@ class RecorderTest(TestCase):
         torch = types.SimpleNamespace(
             version=types.SimpleNamespace(cuda="13.0", hip=None), cuda=self.gpu,
             distributed=types.SimpleNamespace(is_available=lambda: False),
-            _C=None, is_anomaly_enabled=bool, get_num_threads=lambda: 1,
+            _C=types.SimpleNamespace(_autograd=None), is_anomaly_enabled=bool, get_num_threads=lambda: 1,
             nn=types.SimpleNamespace(parallel=types.SimpleNamespace(DistributedDataParallel=None)))
         self.enterContext(unittest.mock.patch.object(recorder.Ticker, "start"))
         self.recorder = recorder.Recorder(torch, str(self.folder))
@@ -181,8 +194,13 @@ class RecorderTest(TestCase):
         thread = threading.get_ident()
         self.recorder.follow(self.weight)
         self.recorder.begin_training()
-        for call, about in ((Course.take, self.way), (Course.taken, 8), (Course.backward, None),
-                            (Course.passed, None), (Course.update, 1), (Course.updated, 1)):
+        loader, backward, update = (self.recorder._course.table.mark(kind, stack_of(f"main:{line}"))
+                                    for line, kind in enumerate(
+                                        (kinds.LOADER, kinds.BACKWARD, kinds.UPDATE)))
+        backward.follows_graph = True
+        for call, about in ((Course.take, (self.way, loader)), (Course.taken, 8),
+                            (Course.backward, backward), (Course.passed, None),
+                            (Course.update, update), (Course.updated, 1)):
             self.recorder.add((self.loop.now, thread, call, about))
             self.loop.passes(0.05)
 
@@ -263,7 +281,7 @@ class RecorderTest(TestCase):
         self.enterContext(unittest.mock.patch.object(recorder, "MOST_MARKS", 10))
         self.step()
         for _ in range(100):
-            self.recorder.add((self.loop.now, 1, Course.evaluate, None))
+            self.recorder.add((self.loop.now, 1, Course.leave, kinds.SAVE))
             self.recorder.trim()
         self.assertLessEqual(len(self.recorder._marks), 100)
         self.assertEqual(len(self.lines("S")), 1)

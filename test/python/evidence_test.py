@@ -1,17 +1,17 @@
-"""The evidence by which `measure --torch` names time: callers, modes, graphs, samples and facts.
+"""The evidence by which `measure --torch` names time: callers, gradients, inputs and samples.
 
-    evidence_test.py [CLASS...]     Compiled needs PyTorch 2.1, and Scripts one with TorchScript
+    evidence_test.py [CLASS...]     Graphs and Compiled need PyTorch 2.1, Scripts TorchScript
 
-MadeUp has clocks of its own. The other programs are real, and compared with what they have slept.
+The programs are real, and compared with what they have slept.
 """
 
 import contextlib
 import gc
 import os
+import pickle
 import sys
 import threading
 import time
-import types
 import unittest
 import weakref
 from unittest import mock
@@ -19,213 +19,11 @@ from unittest import mock
 from marks_test import NAP, Slow, loader, recorded, train  # isort: skip
 
 import torch
-from course_test import BACKWARD, FORWARD, UPDATE, Loop
-from parajoule.phases import compilation, course, marks, stacks
-from parajoule.phases.course import Course
-from parajoule.phases.graphs import Graph
+from parajoule.phases import compilation, conditions, course, marks, stacks
 from parajoule.phases.guard import Guard
-from parajoule.phases.purposes import ROLLOUT
-from parajoule.phases.stacks import Sample
-from parajoule.phases.steps import Input, Pass
+from parajoule.phases.table import Table
 from torch import nn
 from torch.utils.data import DataLoader
-
-LINE = ("train.py:7:main",)
-
-
-class MadeUp(unittest.TestCase):
-    def setUp(self):
-        self.loop = Loop()
-
-    def check(self, steps, **phases):
-        phases = {"forward": steps * FORWARD, "backward": steps * BACKWARD, "update": steps * UPDATE,
-                  **phases}
-        self.assertEqual({name: round(time, 4) for name, time in self.loop.told().items()},
-                         {name: round(time, 4) for name, time in phases.items()})
-
-    def infer(self, calls, purpose=course.INFERENCE, between=0.0):
-        for call in range(calls):
-            self.loop.passes(between if call else 0)
-            self.loop.lasting(Course.infer, Course.inferred, 1, purpose)
-
-    def sample(self, seconds, rests=False, ago=0.0):
-        since = self.loop.now
-        self.loop.passes(seconds)
-        at = self.loop.now - ago
-        self.loop.mark(Course.sample, Sample(at, seconds, LINE, since if rests else at))
-
-    def test_a_rollout_includes_its_environment(self):
-        self.loop.step()
-        self.infer(5, ROLLOUT, between=2)
-        self.loop.passes(2)
-        self.loop.step()
-        self.check(2, inference=5 + 5 * 2)
-
-    def test_what_lies_between_two_teachers_is_no_inference(self):
-        self.loop.step()
-        self.infer(2, between=3)
-        self.loop.step()
-        self.check(2, inference=2)
-
-    def test_an_evaluation_within_a_rollout(self):
-        self.loop.step()
-        for calls, purpose in ((3, ROLLOUT), (4, course.EVALUATION), (2, ROLLOUT),
-                               (1, course.EVALUATION), (2, ROLLOUT)):
-            self.infer(calls, purpose)
-        self.loop.step()
-        self.check(2, inference=8, evaluation=4)
-
-    def test_a_mode_that_changes_in_every_step_shows_no_evaluation(self):
-        for _ in range(10):
-            self.loop.mark(Course.evaluate)
-            self.infer(3)
-            self.loop.mark(Course.train)
-            self.loop.step()
-        self.check(10, inference=8 * 3, evaluation=3)
-
-    def test_a_pause_ends_an_evaluation(self):
-        self.loop.step()
-        self.loop.mark(Course.evaluate)
-        self.infer(2)
-        self.sample(5)  # the metrics
-        self.sample(100, rests=True)
-        self.loop.mark(Course.train)
-        self.loop.step()
-        self.check(2, evaluation=2 + 5)
-
-    def test_compilation_within_an_evaluation_stays_compilation(self):
-        self.loop.step()
-        self.loop.mark(Course.evaluate)
-        self.loop.mark(Course.infer, course.INFERENCE)
-        self.loop.lasting(Course.prepare, Course.prepared, 30, Graph())
-        self.loop.passes(1)
-        self.loop.mark(Course.inferred)
-        self.loop.mark(Course.train)
-        self.check(1, compilation=30, evaluation=1)
-
-    def test_each_replay_repeats_what_was_captured(self):
-        passes = [(Course.call, Input(1, 4, 64)), (Course.backward, None), (Course.passed, None)]
-        for update in ([], [(Course.update, 1), (Course.updated, 1)]):
-            self.loop, graph = Loop(), Graph()
-            for mark, about in passes + update:
-                graph.note(mark, about)
-            self.loop.step(4, 64)
-            for _ in range(9):
-                self.loop.lasting(Course.replay, Course.replayed, 2, graph)
-                if not update:
-                    self.loop.update()
-            self.check(1, graph_replay=18, update=UPDATE * (1 if update else 10))
-            self.assertEqual((self.loop.samples(), self.loop.column(4), self.loop.said()),
-                             ([4] * 10, ["64"] * 10, []))
-
-    def test_a_graph_of_unknown_content_leaves_the_samples_unknown(self):
-        self.loop.step()
-        self.loop.lasting(Course.replay, Course.replayed, 2, Graph())
-        self.loop.update()
-        self.check(1, graph_replay=2, update=2 * UPDATE)
-        self.assertEqual(self.loop.samples(), [64, None])
-        self.assertIn(course.REPLAYED, self.loop.said())
-
-    def test_a_sample_gets_the_phase_that_its_time_turns_out_to_have(self):
-        self.loop.step()
-        self.sample(0.5)
-        self.loop.call()
-        self.sample(7)
-        self.loop.compute()
-        self.loop.update()
-        way = Pass()
-        self.loop.take(way)
-        self.sample(3)
-        self.loop.take(way, None)
-        self.assertEqual([*self.loop.course.stacks.facts().values()],
-                         ["3.000 evaluation train.py:7:main", "0.500 other train.py:7:main"])
-
-    def test_loading_between_the_forward_and_the_backward_pass_is_neither(self):
-        self.loop.step()
-        for step in range(10):
-            self.loop.call()
-            self.loop.passes(FORWARD)
-            self.loop.mark(Course.called)
-            self.loop.passes(0.02)
-            if step % 2 == 0:
-                self.loop.mark(Course.sample, Sample(self.loop.now, 0.08, LINE, 0, course.OTHER))
-            self.loop.passes(0.02)
-            self.loop.lasting(Course.backward, Course.passed, BACKWARD)
-            self.loop.update()
-        self.check(11)
-        self.assertEqual(self.loop.course.stacks.facts(), {"stack.0": "0.400 other train.py:7:main"})
-
-    def test_a_learner_that_acts_with_gradients_trains_on_its_larger_input(self):
-        for _ in range(3):
-            self.loop.mark(Course.call, Input(2, 1, 0))
-            self.infer(1, ROLLOUT)
-            self.loop.step(256)
-        self.loop.told()
-        self.assertEqual(self.loop.samples(), [256] * 3)
-
-    def test_a_pass_without_an_optimizer_is_a_step_before_its_checkpoint(self):
-        self.loop.call()
-        self.loop.compute()
-        self.loop.lasting(Course.enter, Course.leave, 1, "checkpoint")
-        self.loop.told()
-        self.assertEqual(self.loop.samples(), [64])
-        self.assertAlmostEqual(float(self.loop.column(1)[0]), self.loop.now - 1)
-
-    def test_a_loop_that_prefetches_and_evaluates_on_a_part_of_its_loader(self):
-        way = Pass()
-        self.loop.take(way)
-        for _ in range(3):
-            self.loop.mark(Course.evaluate)
-            validation = Pass(gradients=False)
-            for _ in range(2):
-                self.loop.take(validation, seconds=0)
-                self.infer(1)
-            self.loop.mark(Course.train)
-            self.loop.call(tokens=640)
-            self.loop.passes(FORWARD)
-            self.loop.take(way, seconds=0.5)
-            self.loop.lasting(Course.backward, Course.passed, BACKWARD)
-            self.loop.update()
-        self.check(3, data_wait=1.5, evaluation=4)
-        self.assertEqual((self.loop.samples(), self.loop.column(4)), ([64] * 3, ["640"] * 3))
-
-    def test_batches_that_a_teacher_labels_for_the_next_steps_are_no_evaluation(self):
-        for _ in range(3):
-            self.loop.mark(Course.evaluate)
-            way = Pass(gradients=False)
-            for _ in range(4):
-                self.loop.take(way)
-                self.infer(1)
-            self.loop.mark(Course.train)
-            for _ in range(4):
-                self.loop.step()
-        self.assertNotIn("evaluation", self.loop.told())
-
-    def test_the_time_between_the_calls_of_a_closure_belongs_to_the_update(self):
-        self.loop.mark(Course.update, 1)
-        for _ in range(3):
-            self.loop.call()
-            self.loop.compute()
-            self.loop.passes(UPDATE)
-        self.loop.mark(Course.updated, 1)
-        self.check(3)
-
-    def test_a_line_is_not_to_blame_while_the_gpu_is_behind(self):
-        self.loop.step()
-        self.sample(0.5, ago=0.6)
-        self.loop.step()
-        self.assertEqual(self.loop.course.stacks.facts(), {})
-
-    def test_a_month_of_new_stacks_keeps_the_heaviest_within_a_bound(self):
-        times = stacks.StackTimes()
-        for number in range(5 * stacks.MOST_STACKS):
-            for stack in (LINE, (f"generated.py:{number}:f",)):
-                times.add(Sample(0, 0.05, stack, 0), "other")
-            times.name("other", is_held=False)
-        self.assertLessEqual(len(times._times), stacks.MOST_STACKS)
-        self.assertEqual(len(times.facts()), stacks.TOLD_STACKS)
-        self.assertEqual(times.facts()["stack.0"], "500.000 other train.py:7:main")
-
 
 def between_steps(work, steps=3):
     """Records a training of a slow model, which does `work` with it after each step."""
@@ -244,10 +42,21 @@ def call_twice(model):
     model(torch.ones(9, 4))
 
 
-def between_modes(model):
-    model.eval()
-    call_twice(model)
-    model.train()
+def with_rollouts(learns_from_them):
+    """Returns the times of a learner that plays before every fourth step."""
+    def play(model):
+        states = torch.randn(8, 4)
+        with torch.no_grad():
+            for state in states:
+                model(state)
+        return states if learns_from_them else torch.randn(8, 4)
+
+    def batches(model):
+        for _ in range(3):
+            yield from play(model).flip(0).split(2)
+
+    model = Slow(4, 1)
+    return recorded(lambda: train(batches(model), model)).times
 
 
 class Names(unittest.TestCase):
@@ -262,37 +71,105 @@ class Names(unittest.TestCase):
 
         train_and_evaluate()
 
-    def test_a_rollout_in_the_mode_for_evaluation(self):
-        def collect_rollouts(model):
-            between_modes(model)
+    def test_calls_whose_inputs_return_are_inference(self):
+        for learns, phase, other in ((True, "inference", "evaluation"), (False, "evaluation", "inference")):
+            times = with_rollouts(learns)
+            self.assertGreaterEqual(times[phase], 24 * NAP)
+            self.assertNotIn(other, times)
 
-        self.check(collect_rollouts, "inference", "evaluation")
+    def test_a_prompt_returns_within_a_longer_row(self):
+        def batches(model):
+            for _ in range(3):
+                prompts = torch.randint(1, 99, (4, 6))
+                with torch.no_grad():
+                    time.sleep(NAP)
+                    model(nn.functional.pad(prompts, (3, 0)))
+                yield from torch.cat([prompts, prompts * 0 + 5], 1).split(1)
 
-    def test_a_learner_that_only_evaluates_collects_its_data_so(self):
-        def evaluate(model):
-            between_modes(model)
+        model = nn.Embedding(99, 2)
+        self.assertNotIn("evaluation", recorded(lambda: train(batches(model), model)).times)
 
-        self.check(evaluate, "evaluation", "inference")
-        sys.modules["gymnasium"] = types.ModuleType("gymnasium")
-        self.addCleanup(sys.modules.pop, "gymnasium")
-        self.check(evaluate, "inference", "evaluation")
-
-    def test_a_learner_acts_and_evaluates_without_no_grad(self):
-        def act(model):
-            model(torch.ones(4))
-            model(torch.ones(1, 4))
-
+    def test_calls_without_no_grad_that_get_no_gradient(self):
         def eval_policy(model):
-            act(model)
+            model.eval()(torch.ones(1, 4))
+            model.train()
 
-        self.assertNotIn("inference", between_steps(act).times)
-        sys.modules["gymnasium"] = types.ModuleType("gymnasium")
-        self.addCleanup(sys.modules.pop, "gymnasium")
-        times = between_steps(lambda model: (act(model), eval_policy(model)), steps=4).times
-        self.assertGreaterEqual(min(times["inference"], times["evaluation"]), 6 * NAP)
-        for sizes in ([1, 1, 1], [4, 4, 1]):
-            batches = [torch.ones(size, 4) for size in sizes]
-            self.assertNotIn("inference", recorded(lambda: train(batches, Slow(4, 1))).times)  # noqa: B023
+        self.assertGreaterEqual(between_steps(eval_policy).times["evaluation"], 3 * NAP)
+
+    def test_pickling_a_tensor_is_no_checkpoint(self):
+        self.assertNotIn("checkpoint", between_steps(pickle.dumps).times)
+
+    def test_the_loops_of_a_function_are_known(self):
+        source = ("def main(items):\n    for item in items:\n        with item:\n            pass\n"
+                  "    with items:\n        done = 0\n    while done < 3:\n        done += 1\n"
+                  "        print(done)\n    return done\n")
+        code = compile(source, "main.py", "exec").co_consts[0]
+        self.assertEqual([(first, last >= end) for (first, last), end in
+                          zip(sorted(stacks._Function(code, []).loops()), (4, 9))], [(2, True), (7, True)])
+
+    def test_an_encoder_with_a_head_validates_a_whole_graph_too(self):
+        def program():
+            both, features = nn.ModuleList([Slow(4, 4), nn.Linear(4, 1)]), torch.ones(4, 4)
+            optimizer = torch.optim.SGD(both.parameters(), 0.1)
+            for _ in range(8):
+                both.train()[1](both[0](features)).sum().backward()
+                optimizer.step()
+                both.eval()[1](both[0](features))
+
+        told = recorded(program)
+        self.assertGreaterEqual(told.times["evaluation"], 7 * NAP)
+        self.assertEqual(told.samples, [4] * 8)
+
+    def test_our_own_work_is_no_function_that_a_line_has_called(self):
+        def innermost(stack):
+            return stack[-1].function.rpartition(".")[2]
+
+        def look():
+            return stacks.Stacks(Table()).sample(threading.get_ident()).stack
+
+        self.assertEqual(innermost(look()), "look")
+        self.assertEqual(innermost(Guard().call(look)), self._testMethodName)
+
+    def test_a_reentrant_checkpoint_is_a_forward_pass(self):
+        def loss(model, x):
+            return torch.utils.checkpoint.checkpoint(model, x.requires_grad_(),
+                                                     use_reentrant=True).sum()
+
+        times = recorded(lambda: train(loader(), Slow(4, 1), loss)).times
+        self.assertGreaterEqual(times["forward"], 4 * NAP)
+        self.assertNotIn("inference", times)
+
+    def test_a_stack_begins_at_the_line_of_the_loop(self):
+        def program():
+            source = ("def get_batch():\n    while not is_sampled(): time.sleep(0.01)\n"
+                      "def main():\n    for x in loader():\n        loss = model(x).sum()\n"
+                      "        get_batch()\n        loss.backward()\n        optimizer.step()\n")
+            model, tick, ticks = nn.Linear(4, 1), marks._recorder.ticker._tick, []
+            marks._recorder.ticker._tick = lambda: (tick(), ticks.append(1))
+            names = {"model": model, "optimizer": torch.optim.SGD(model.parameters(), 0.1),
+                     "time": time, "loader": loader,
+                     "is_sampled": lambda: (not marks._recorder.trains
+                                            or len(ticks) > 1 and not ticks.clear())}
+            exec(compile(source, "a b:%é\n.py", "exec"), names)  # noqa: S102 - our own text
+            names["main"]()
+
+        file = "a%20b%3A%25%C3%A9%0A.py"
+        self.assertIn(["data_wait", f"{file}:6:main", f"{file}:2:get_batch"],
+                      [fact.split()[1:] for fact in recorded(program).facts.values()])
+
+    def test_no_frame_of_another_thread_is_read_without_pythons_lock(self):
+        def program():
+            sys._is_gil_enabled, sys._current_frames = lambda: False, mock.Mock()
+            train(loader(8))
+            return marks._recorder.stacks.sample(threading.get_ident()).stack, sys._current_frames.called
+
+        told = recorded(program)
+        self.assertEqual((told.result, told.said), (((), False), [stacks.NO_SAMPLES]))
+        self.assertEqual(told.samples, [4, 4])
+
+
+class Graphs(unittest.TestCase):
+    """PyTorch numbers the nodes of its graphs."""
 
     def test_only_a_call_after_the_update_validates_a_whole_graph_without_no_grad(self):
         def told_of(role):
@@ -317,86 +194,81 @@ class Names(unittest.TestCase):
         self.assertGreaterEqual(told_of("targets").times["forward"], 13 * NAP)
         self.assertEqual(told_of("training").samples, [4] * 16)
 
-    def test_an_encoder_with_a_head_validates_a_whole_graph_too(self):
+    def test_a_learner_acts_without_no_grad(self):
+        told = between_steps(lambda model: model(torch.randn(1, 4)), steps=4)
+        self.assertGreaterEqual(told.times["inference"], 4 * NAP)
+        self.assertEqual(told.samples, [4] * 4)
+
+    def test_a_function_before_the_model_is_forward_only_if_it_gets_a_gradient(self):
+        def forward_seconds(points):
+            def loss(model, x):
+                time.sleep(2 * NAP)
+                return model(points * x).sum()
+
+            return recorded(lambda: train([torch.ones(4, 4)] * 9, loss=loss)).times["forward"]
+
+        self.assertGreaterEqual(forward_seconds(torch.ones(4, requires_grad=True)), 14 * NAP)
+        self.assertLess(forward_seconds(torch.ones(4)), 9 * NAP)
+
+
+class Passes(unittest.TestCase):
+    def test_a_pass_that_begins_at_the_engine(self):
         def program():
-            both, features = nn.ModuleList([Slow(4, 4), nn.Linear(4, 1)]), torch.ones(4, 4)
-            optimizer = torch.optim.SGD(both.parameters(), 0.1)
-            for _ in range(8):
-                both.train()[1](both[0](features)).sum().backward()
-                optimizer.step()
-                both.eval()[1](both[0](features))
-
-        told = recorded(program)
-        self.assertGreaterEqual(told.times["evaluation"], 7 * NAP)
-        self.assertEqual(told.samples, [4] * 8)
-
-    def test_an_evaluation_without_no_grad_may_end_the_program(self):
-        def program(calls):
             model = Slow(4, 1)
-            train([torch.ones(4, 4)] * 3, model)
-            model.eval()
-            for _ in range(calls):
-                model(torch.ones(9, 4))
-
-        self.assertGreaterEqual(recorded(lambda: program(5)).times["evaluation"], 5 * NAP)
-        self.assertNotIn("evaluation", recorded(lambda: program(0)).times)
-
-    def test_our_own_work_is_no_function_that_a_line_has_called(self):
-        def innermost(stack):
-            return stack[-1].rpartition(":")[2]
-
-        def look():
-            return stacks.Sampler({}).sample(threading.get_ident()).stack
-
-        self.assertEqual(innermost(look()), "look")
-        self.assertEqual(innermost(Guard().call(look)), self._testMethodName)
-
-    def test_a_reentrant_checkpoint_is_a_forward_pass(self):
-        def loss(model, x):
-            return torch.utils.checkpoint.checkpoint(model, x.requires_grad_(),
-                                                     use_reentrant=True).sum()
-
-        times = recorded(lambda: train(loader(), Slow(4, 1), loss)).times
-        self.assertGreaterEqual(times["forward"], 4 * NAP)
-        self.assertNotIn("inference", times)
-
-    def test_saving_that_needs_more_than_torch_save_is_a_checkpoint(self):
-        keras = types.ModuleType("keras.src.saving.saving_api")
-        keras.save_model = keras.save_weights = lambda _: time.sleep(2 * NAP)
-        ultralytics = types.ModuleType("ultralytics.engine.trainer")
-        ultralytics.BaseTrainer = type("BaseTrainer", (), {"save_model": keras.save_model})
-        for module in (keras, ultralytics):
-            marks.ATTACH[module.__name__](module)
-        for save in (keras.save_model, keras.save_weights, ultralytics.BaseTrainer.save_model):
-            self.check(save, "checkpoint", "evaluation")
-
-    def test_a_stack_begins_at_the_line_of_the_loop(self):
-        def program():
-            source = ("def get_batch():\n    while not is_sampled(): time.sleep(0.01)\n"
-                      "def main():\n    for x in loader():\n        loss = model(x).sum()\n"
-                      "        get_batch()\n        loss.backward()\n        optimizer.step()\n")
-            model, tick, ticks = nn.Linear(4, 1), marks._recorder._ticker._tick, []
-            marks._recorder._ticker._tick = lambda: (tick(), ticks.append(1))
-            names = {"model": model, "optimizer": torch.optim.SGD(model.parameters(), 0.1),
-                     "time": time, "loader": loader,
-                     "is_sampled": lambda: (not marks._recorder.trains
-                                            or len(ticks) > 1 and not ticks.clear())}
-            exec(compile(source, "a b:%é\n.py", "exec"), names)  # noqa: S102 - our own text
-            names["main"]()
-
-        file = "a%20b%3A%25%C3%A9%0A.py"
-        self.assertEqual(recorded(program).facts["stack.0"].split()[1:],
-                         ["other", f"{file}:6:main", f"{file}:2:get_batch"])
-
-    def test_no_frame_of_another_thread_is_read_without_pythons_lock(self):
-        def program():
-            sys._is_gil_enabled, sys._current_frames = lambda: False, mock.Mock()
-            train(loader(8))
-            return marks._recorder._sampler.sample(threading.get_ident()).stack, sys._current_frames.called
+            optimizer = torch.optim.SGD(model.parameters(), 0.1)
+            for x in loader():
+                loss = model(x).mean()
+                loss.register_hook(lambda _: time.sleep(NAP))
+                torch.autograd.Variable._execution_engine.run_backward(
+                    tensors=(loss,), grad_tensors=(torch.ones_like(loss),), keep_graph=False,
+                    create_graph=False, inputs=(), allow_unreachable=True, accumulate_grad=True)
+                optimizer.step()
 
         told = recorded(program)
-        self.assertEqual((told.result, told.said), (((), False), [stacks.NO_SAMPLES]))
-        self.assertEqual(told.samples, [4, 4])
+        self.assertEqual(told.samples, [4] * 5)
+        self.assertGreaterEqual(told.times["backward"], 5 * NAP)
+
+    def test_recomputation_is_a_part_of_the_backward_pass(self):
+        class Model(nn.Sequential):
+            def forward(self, x):
+                return torch.utils.checkpoint.checkpoint(self[1], self[0](x), use_reentrant=reentrant)
+
+        for reentrant in (False, True):
+            told = recorded(lambda: train(loader(), Model(nn.Linear(4, 4), Slow(4, 1))))
+            self.assertGreaterEqual(float(told.facts["recomputation_seconds"]), 5 * NAP - 0.001)
+            self.assertGreaterEqual(told.times["backward"], 5 * NAP)
+            self.assertEqual(told.facts["module.0"].split()[1:], ["Slow"])
+
+    def test_a_layer_without_gradients_counts_with_its_own_layers(self):
+        class Spectrogram(nn.Sequential):
+            pass
+
+        model = nn.Sequential(Spectrogram(Slow(4, 4), Slow(4, 4)).requires_grad_(False), Slow(4, 1))
+        facts = recorded(lambda: train(loader(), model)).facts
+        self.assertCountEqual([facts[f"module.{place}"].split()[1:] for place in (0, 1)],
+                              [["Spectrogram", "without_gradients"], ["Slow"]])
+
+    def test_an_optimizer_that_is_pickled_by_value_takes_nothing_of_ours(self):
+        class Own(torch.optim.Optimizer):
+            def step(self):
+                pass
+
+        def program():
+            Own([torch.ones(1)], {})
+            return Own.step.parajoule.__reduce__()[1][0].__code__.co_filename
+
+        self.assertEqual(recorded(lambda: (train(loader()), program())[1]).result, __file__)
+
+    def test_trainings_with_a_long_set_up_between_them_get_a_warning(self):
+        def program(makes_new_weights):
+            models = [nn.Linear(4, 1), nn.Linear(4, 1)]
+            for model in models if makes_new_weights else models[:1] * 2:
+                marks._recorder._updated -= 2
+                train(loader(), model)
+                gc.collect()
+
+        self.assertEqual(recorded(lambda: program(True)).said, [conditions.TRAININGS])
+        self.assertEqual(recorded(lambda: program(False)).said, [])
 
 
 class Threads(unittest.TestCase):
@@ -475,7 +347,7 @@ class Forks(unittest.TestCase):
 
         statuses = []
         with mock.patch.object(sys, "_current_frames", fork):
-            stacks.Sampler({}).sample(0)
+            stacks.Stacks(Table()).sample(0)
         self.assertEqual(statuses, [1])
 
     def test_a_thread_of_a_child_is_not_within_the_model_of_one_of_its_parent(self):

@@ -16,9 +16,8 @@ from typing import Any
 from unittest import mock
 
 from backports import TestCase
-from course_test import Loop
+from made_up_loop import Loop
 from parajoule.phases import course, launch, output, ticker
-from parajoule.phases.course import Course
 from parajoule.phases.steps import Pass
 
 
@@ -143,8 +142,7 @@ class LongCourseTest(TestCase):
             loop.compute()
             loop.update()
         for _ in range(course.ACCUMULATED + 10):
-            loop.mark(Course.take, Pass())
-            loop.mark(Course.taken, 1)
+            loop.take(Pass(), 1, 0)
         self.assertLess(len(loop.course._passes + loop.course._undecided), 30)
         loop.told()
         self.assertEqual(loop.samples(), [64] * 200)

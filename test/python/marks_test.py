@@ -30,12 +30,14 @@ os.environ["PARAJOULE_REGIONS"] = FOLDER.name
 phases.begin()
 
 import ranks
+import recording
 import stages
 import torch
 import torch.distributed as dist
 import torch.fx
 import torch.utils.checkpoint
 from parajoule.phases import course, marks, steps, updates
+from parajoule.phases.table import WAIT
 from torch import nn
 from torch.utils.data import DataLoader
 
@@ -51,10 +53,12 @@ def recorded(program, count=1):
         told = types.SimpleNamespace(result=result, samples=[], tokens=[], said=[], stage=None,
                                      times=collections.Counter(), facts={})
         file, = pathlib.Path(FOLDER.name).glob(f"{os.getpid()}-*")
+        for begin, end, phase in recording.lines_in(file.read_text())["P"]:
+            told.times[phase] += float(end) - float(begin) + 2e-6
         for kind, *words in map(str.split, file.read_text().splitlines()):
-            if kind == "P":
-                told.times[words[2]] += float(words[1]) - float(words[0]) + 2e-6
-            elif kind == "S":
+            if kind in "PX":
+                continue
+            if kind == "S":
                 told.samples.append(None if words[1] == "?" else int(words[1]))
                 told.tokens.append(int(words[3]))
             elif kind == "R":
@@ -131,7 +135,10 @@ class Loops(Case):
     def test_without_a_loader(self):
         told = self.check(lambda: train(slowly([torch.ones(16, 4)] * 5), Slow(4, 1)), [16] * 5)
         self.assertGreaterEqual(told.times["forward"], 5 * NAP)
-        self.assertNotIn("data_wait", told.times)
+
+    def test_a_loader_whose_item_is_a_ready_batch(self):
+        batches = DataLoader([(torch.ones(16, 4), torch.ones(16))] * 3, collate_fn=lambda items: items[0])
+        self.check(lambda: train(x for x, _ in batches), [16] * 3)
 
     def test_without_an_optimizer(self):
         def program():
@@ -415,7 +422,7 @@ class Loops(Case):
             for _ in range(1000):
                 time.sleep(NAP)
                 for file in pathlib.Path(FOLDER.name).glob(f"{os.getpid()}-*"):
-                    if file.read_text().count("\nS ") == 5 and "checkpoint" in file.read_text():
+                    if file.read_text().count("\nS ") == 5 and "ends_saved 1" in file.read_text():
                         return threading.active_count()
             return None
 
@@ -428,7 +435,7 @@ class Loops(Case):
             marks._recorder.hand_on()
             marks._recorder.due = float("inf")
             model(torch.ones(4, 4))
-            return course.WAITING in [each for each in marks._recorder._marks if type(each) is str]
+            return WAIT in [each for each in marks._recorder._marks if type(each) is str]
 
         self.assertEqual([told.result for told in recorded(program, 2)], [True, True])
 
@@ -501,7 +508,7 @@ class Newest(Case):
 
         told = self.check(lambda: train(batches()), [4] * 5)
         self.assertGreaterEqual(told.times["checkpoint"], 5 * NAP)
-        self.assertNotIn(course.WAITING, told.times)
+        self.assertNotIn(WAIT, told.times)
 
     def test_all_of_a_framework_s_saving_is_a_checkpoint(self):
         def batches():

@@ -15,7 +15,7 @@ from marks_test import NAP, recorded  # the recorder has to be there before PyTo
 # isort: split
 import torch
 import torch.distributed as dist
-from parajoule.phases import course
+from parajoule.phases.table import WAIT
 from torch import nn
 from torch.distributed import pipelining
 from torch.utils.data import DataLoader
@@ -116,12 +116,12 @@ class Metering(unittest.TestCase):
                 first, _, last = self.check(Training(kind, chunks, (NAP, 4 * NAP, NAP), readers))
                 # The middle rank sleeps 5 or 6 naps more per microbatch than its neighbours.
                 for times in (first, last):
-                    self.assertGreater(times[course.WAITING],
+                    self.assertGreater(times[WAIT],
                                        STEPS * MICROBATCHES * chunks * 3 * NAP)
 
     def test_waiting_for_another_replica_is_no_backward_pass(self):
         for times in self.check(Training(replicas=2, readers=(0, 1)))[:2]:
-            self.assertGreater(times[course.WAITING], STEPS * LONG / 2)
+            self.assertGreater(times[WAIT], STEPS * LONG / 2)
             self.assertLess(times["backward"], STEPS * LONG / 2)
 
     def test_waiting_in_an_evaluation_is_no_bubble(self):

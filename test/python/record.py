@@ -1,6 +1,6 @@
 """Records the observer's marks of tiny trainings under real libraries, for recordings_test.py.
 
-    record.py FOLDER [NAME...]     needs the newest libraries; the tests read test/python/recordings
+    record.py FOLDER [NAME...]     needs the newest libraries; the tests read recordings/libraries
 
 Each program counts and times itself. Its model sleeps, so that the passes outweigh the libraries.
 """
@@ -21,13 +21,12 @@ import accelerate
 import datasets
 import lightning
 import ranks
+import recording
 import tokenizers
 import torch
 import transformers
 import trl
 from parajoule.phases import marks
-from parajoule.phases.course import Course
-from recording import Recording
 from torch import nn
 from torch.optim.optimizer import register_optimizer_step_post_hook
 from torch.utils.data import DataLoader
@@ -187,18 +186,9 @@ PROGRAMS = {transformers_trainer: "transformers", trl_grpo: "trl", lightning_tra
             accelerate_loop: "accelerate", recompiling_model: "torch"}
 
 
-def record(_rank, program):
-    """Samples of the stack are left out, because they name this machine's files."""
-    recorder, seen = marks._recorder, []
-    passed = recorder._passed
-
-    def tee(*arguments):
-        for at, thread, mark, about in passed(*arguments):
-            if mark is not Course.sample:
-                seen.append((at, mark, about))
-            yield at, thread, mark, about
-
-    recorder._passed = tee
+def record(_rank, program, file):
+    recorder = marks._recorder
+    events = recording.tee(recorder)
     torch.distributed.destroy_process_group()
     torch.manual_seed(0)
     time_method(torch.Tensor, "backward", "backward")
@@ -206,9 +196,10 @@ def record(_rank, program):
     with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
         program()
     recorder.finish()
-    versions = ", ".join(f"{name} {version(name)}" for name in sorted({PROGRAMS[program], "torch"}))
-    return (f"# {program.__doc__}\n# Made by record.py with {versions}.\n"
-            + Recording(COUNTS, SECONDS, seen).text())
+    truth = {"how": program.__doc__, "seconds": SECONDS, "avoidable": None, "wrong_advice": [],
+             "versions": {name: version(name) for name in (PROGRAMS[program], "torch")},
+             **{name: [COUNTS[name]] for name in ("steps", "samples", "tokens")}}
+    recording.write(file, events, recorder._course.table, truth)
 
 
 if __name__ == "__main__":
@@ -216,5 +207,4 @@ if __name__ == "__main__":
     _ = transformers.Trainer, transformers.GPT2LMHeadModel, trl.GRPOTrainer  # They load lazily.
     for each in PROGRAMS:
         if each.__name__ in (sys.argv[2:] or [each.__name__]):
-            pathlib.Path(sys.argv[1], f"{each.__name__}.txt").write_text(
-                ranks.values(1, record, each)[0])
+            ranks.values(1, record, each, pathlib.Path(sys.argv[1], f"{each.__name__}.json.xz").resolve())

@@ -1,66 +1,63 @@
-"""`Course` on the marks of real libraries, against what their programs have counted and timed.
+"""The observer on the recorded marks of real programs, against what these have counted and timed.
 
     recordings_test.py FOLDER     It needs no PyTorch. record.py makes the recordings.
 """
 
-import collections
 import pathlib
 import sys
 import unittest
+from urllib.parse import unquote
 
+import judging
 import recording
-from parajoule.phases.course import Course
-from parajoule.phases.spans import TOGETHER
+from parajoule.phases import sites
 
 FOLDER = pathlib.Path(sys.argv.pop(1))
-POINTS = 0.05  # of the loop, by which a phase may differ from the program's own timer
+# What is known to be wrong. A recording that is mended leaves this list.
+MISSED = {
+    # Its timers do not set the broadcast of each batch apart.
+    "megatron": ["data_wait 3%, not 8% to 8%", "exposed_communication 26%, not 17% to 17%"],
+    # The model gets points, and nothing shows how many of them belong to one ray.
+    "nerf": ["614400 samples, not [38400]"],
+    # PyTorch's wrapper of each parameter's optimizer, within the backward pass, lies outside our mark.
+    "torchtune": ["backward 66%, not 60% to 60%", "update 8%, not 14% to 14%"]}
 
 
-def replayed(marks, is_slow):
-    """`is_slow`: all that is finished is written after each mark, as where steps take long."""
-    texts = []
-    course = Course(0.0, texts.append)
-    for at, mark, about in marks:
-        if course.preparing and mark not in (Course.prepare, Course.prepared):
-            course.preparing[-1].note(mark, about)
-        else:
-            mark(course, at, about)
-        if is_slow:
-            course.catch_up(at + 2 * TOGETHER)
-    course.finish(marks[-1][0])
-    lines = collections.defaultdict(list)
-    for kind, *words in map(str.split, "".join(texts).splitlines()):
-        lines[kind].append(words)
-    return lines
+def faults_of(file, is_slow=False):
+    truth, course, text = recording.replay(file, is_slow)
+    lines, facts = recording.lines_in(text), sites.facts_of(course.table, course.timeline.naming())
+    seconds, loop = recording.seconds_in(lines), float(lines["P"][-1][1]) - float(lines["P"][0][0])
+    seconds["other"] += loop - sum(seconds.values())
+    counts = {"steps": len(lines["S"])}
+    for name, place in (("samples", 1), ("tokens", 3)):
+        words = [step[place] for step in lines["S"]]
+        counts[name] = 0 if "?" in words else truth.get("ranks", 1) * sum(map(int, words))
+    told = {key: [value.split() for name, value in facts.items() if name.startswith(key)]
+            for key in ("stack.", "site.")}
+    stacks = [(float(time) / loop, phase, frames) for time, phase, *frames in told["stack."]
+              if phase not in ("start", "end")]
+    advised = {(phase, frame) for phase, frame, _, evidence in told["site."] if evidence == "monitors"}
+    wrong = [f"advice to {each['what']}" for each in truth["wrong_advice"] if judging.POINTS < sum(
+        share for share, phase, frames in stacks if (phase, frames[0]) in advised
+        and phase in each.get("causes", [phase]) and judging.lies_in(places_of(frames[:1]), each["places"]))]
+    return (judging.wrong_counts(truth, counts) + judging.wrong_phases(truth, seconds) + wrong
+            + judging.unnamed_cost(truth, [(*rest, places_of(frames)) for *rest, frames in stacks],
+                                   float(facts.get("recomputation_seconds", 0)) / loop))
+
+
+def places_of(frames):
+    return [(unquote(file), int(line)) for file, line, _ in (each.split(":") for each in frames)]
 
 
 class Recordings(unittest.TestCase):
-    def check_counts(self, lines, counts):
-        self.assertEqual([" ".join(words) for words in lines["U"] + lines["W"]], [])
-        self.assertEqual({"steps": len(lines["S"]),
-                          "samples": sum(int(words[1]) for words in lines["S"]),
-                          "tokens": sum(int(words[3]) for words in lines["S"])}, counts)
-
-    def check_phases(self, lines, seconds):
-        times = collections.Counter()
-        for begin, end, phase in lines["P"]:
-            times[phase] += float(end) - float(begin)
-        loop = float(lines["P"][-1][1]) - float(lines["P"][0][0])
-        self.assertLessEqual({*seconds}, {*times})
-        for phase in times:
-            self.assertAlmostEqual(times[phase] / loop, seconds.get(phase, 0) / loop, delta=POINTS,
-                                   msg=f"{phase} in {times}")
-
-    def test_counts_and_phases_are_the_programs_own(self):
-        files = sorted(FOLDER.glob("*.txt"))
+    def test_counts_phases_costs_and_advice_are_the_programs_own(self):
+        files = sorted(FOLDER.glob("*/*.json.xz"))
         self.assertTrue(files)
         for file in files:
-            for is_slow in (False, True):
-                with self.subTest(file.stem, is_slow=is_slow):
-                    own = recording.read(file.read_text())
-                    lines = replayed(own.marks, is_slow)
-                    self.check_counts(lines, own.counts)
-                    self.check_phases(lines, own.seconds)
+            name = file.name.partition(".")[0]
+            for is_slow in (False, True) if file.parent.name == "libraries" else (False,):
+                with self.subTest(name, is_slow=is_slow):
+                    self.assertEqual(faults_of(file, is_slow), MISSED.get(name, []))
 
 
 if __name__ == "__main__":

@@ -19,7 +19,7 @@ import stages
 import torch
 import torch.distributed as dist
 from local_steps_test import lines_about_waiting
-from parajoule.phases.spans import WAITING
+from parajoule.phases.table import WAIT
 from torch import nn
 from torch.utils.checkpoint import checkpoint
 
@@ -68,7 +68,7 @@ class Waits(unittest.TestCase):
     def check(self, program, result):
         told = recorded(program, 2)[0]
         self.assertEqual((told.result, told.samples, told.said), (result, [2] * STEPS, []))
-        self.assertGreater(told.times[WAITING], STEPS * LATE / 2)
+        self.assertGreater(told.times[WAIT], STEPS * LATE / 2)
 
     def check_call(self, communicate, result):
         self.check(lambda: train(communicate), result)
@@ -98,7 +98,7 @@ class Waits(unittest.TestCase):
 
         told = recorded(lambda: train(compute))
         self.assertEqual(told.result, [2, 2])
-        self.assertNotIn(WAITING, told.times)
+        self.assertNotIn(WAIT, told.times)
 
     def test_the_error_of_a_future_reaches_the_program(self):
         def communicate(values):

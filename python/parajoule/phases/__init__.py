@@ -8,28 +8,15 @@ from __future__ import annotations
 
 import os
 import sys
+import time
 from types import ModuleType
 from typing import Any
 
-# The functions that save a checkpoint, by module. Those of frameworks also gather the state, copy
-# it from the GPU and wait for other ranks, which may take longer than writing the files.
-SAVERS = {
-    "accelerate.accelerator": ("Accelerator.save_state", "Accelerator.save_model"),
-    "keras.src.saving.saving_api": ("save_model", "save_weights"),
-    "lightning.fabric.fabric": ("Fabric.save",),
-    "lightning.pytorch.trainer.trainer": ("Trainer.save_checkpoint",),
-    "pytorch_lightning.trainer.trainer": ("Trainer.save_checkpoint",),
-    "safetensors.torch": ("save_file",),
-    "torch.distributed.checkpoint.state_dict_saver": ("save", "async_save", "save_state_dict"),
-    "transformers.modeling_utils": ("PreTrainedModel.save_pretrained",),
-    "transformers.tokenization_utils_base": ("PreTrainedTokenizerBase.save_pretrained",),
-    "transformers.trainer": ("Trainer._save_checkpoint", "Trainer.save_model"),
-    "ultralytics.engine.trainer": ("BaseTrainer.save_model",)}
-
 _awaited = {"torch", "torch._dynamo.trace_rules", "torch._dynamo.skipfiles",
             "torch._dynamo.callback", "torch._dynamo.convert_frame",
-            "torch._dynamo.eval_frame", "torch.distributed.pipelining.schedules",
-            "torch.distributed.pipelining.stage", "parajoule.torch.method", *SAVERS}
+            "torch._dynamo.eval_frame", "torch.distributed.pipelining.stage",
+            "parajoule.torch.method"}
+import_seconds: dict[str, float] = {}  # of those modules
 
 
 def begin() -> None:
@@ -81,7 +68,9 @@ def _seen(spec: Any) -> Any:
 
     def exec_module(module: ModuleType) -> None:
         del loader.exec_module  # that of its class is back
+        begin = time.monotonic()
         run(module)
+        import_seconds[module.__name__] = time.monotonic() - begin
         if module.__name__ in _awaited:
             _awaited.discard(module.__name__)
             _attach(module)

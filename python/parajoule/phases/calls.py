@@ -15,17 +15,17 @@ _Function = Callable[..., Any]
 
 def wrap(inner: _Function, compiling: Callable[[], bool], inside: set[int],
          outermost: Callable[[Any, Any, Any], Any],
-         observers: list[Callable[[Any, Any], None]]) -> _Function:
-    """Calls of threads that are not `inside` a model go to `outermost`, all others to `inner`.
-    The `observers` see the latter."""
+         observers: list[Any], observed: Callable[[Any, Any, Any], Any]) -> _Function:
+    """Calls of threads that are not `inside` a model go to `outermost`. The others go to `observed`
+    while there are `observers`, and else to `inner`."""
 
     @functools.wraps(inner)
     def __call__(self: Any, *arguments: Any, **named: Any) -> Any:
         if not compiling():
             if get_ident() not in inside:
                 return outermost(self, arguments, named)
-            for observe in observers:
-                observe(self, arguments)
+            if observers:
+                return observed(self, arguments, named)
         return inner(self, *arguments, **named)
 
     return __call__
@@ -44,4 +44,5 @@ def outside_graphs(marked: _Function, inner: _Function, compiling: Callable[[], 
 
 
 # All replacements of one kind share their code.
-CODES = (wrap(bool, bool, set(), max, []).__code__, outside_graphs(bool, bool, bool).__code__)
+CODES = (wrap(bool, bool, set(), max, [], max).__code__,
+         outside_graphs(bool, bool, bool).__code__)

@@ -17,7 +17,7 @@ from typing import Any, Callable
 from .collectives import METHODS, replace_method
 from .course import Course
 from .recorder import Recorder
-from .spans import WAITING
+from .table import WAIT
 
 # The operators have their input first, and their group last.
 OPERATORS = {"all_reduce": "sum", "reduce_scatter": "sum", "all_gather": "gather",
@@ -43,36 +43,47 @@ class Communication:
         if "with_keyset" in inspect.signature(torch.library.Library.impl).parameters:
             self._attach_operators()
 
-    def _mark(self, mark: Any) -> None:
+    def _enter(self) -> None:
+        """Within a pass, a wait has the stack of that pass."""
         recorder = self._recorder
-        recorder.add((monotonic(), recorder.safely(recorder.marking_thread), mark, WAITING))
-        if not self._recorder.trains:
-            self._recorder.trim()
+        if recorder.sharing.depth or get_ident() in self._inside:
+            recorder.add((monotonic(), recorder.marking_thread(), Course.enter, (WAIT, None)))
+        else:
+            recorder.enter(WAIT)
+
+    def _leave(self) -> None:
+        recorder = self._recorder
+        recorder.add((monotonic(), recorder.marking_thread(), Course.leave, WAIT))
+        if not recorder.trains:
+            recorder.trim()
 
     def _waiting(self, inner: Callable[..., Any]) -> Callable[..., Any]:
+        safely = self._recorder.safely
+
         @functools.wraps(inner)
         def wait(*arguments: Any, **named: Any) -> Any:
-            self._mark(Course.enter)
+            safely(self._enter)
             try:
                 return inner(*arguments, **named)
             finally:
-                self._mark(Course.leave)
+                safely(self._leave)
 
         return wait
 
     def _attach_method(self, kind: Any, name: str) -> None:
-        inner, recorder, see, mark = getattr(kind, name), self._recorder, self._see, self._mark
+        inner, recorder, see = getattr(kind, name), self._recorder, self._see
+        enter, leave = self._enter, self._leave
         what, sent = METHODS[name]
 
         def method(self: Any, *arguments: Any, **named: Any) -> Any:
             if what and recorder.sharing.active and len(arguments) > sent:
                 recorder.safely(see, what, self, arguments[sent:])
             # NCCL puts a call without async_op on the program's own stream, before any wait for it.
-            mark(Course.enter)
+            recorder.safely(enter)
             try:
                 return inner(self, *arguments, **named)
             finally:
-                mark(Course.leave)
+                recorder.safely(leave)
 
         replace_method(kind, name, method)
 

@@ -11,9 +11,15 @@ from typing import Any, Callable, Iterator
 from .course import Course
 from .graphs import Graph
 from .recorder import ANY_THREAD, Recorder
+from .table import COMPILATION
 
 DEPTH = 2  # of lists and dictionaries in which a compiled function's arguments are looked for
 MOST_ARGUMENTS = 64
+
+
+def _prepare(recorder: Recorder, graph: Graph) -> None:
+    graph.mark = recorder.stacks.mark(COMPILATION)
+    recorder.add((monotonic(), recorder.marking_thread(), Course.prepare, graph))
 
 
 def attach_frames(convert_frame: Any, recorder: Recorder) -> None:
@@ -24,7 +30,7 @@ def attach_frames(convert_frame: Any, recorder: Recorder) -> None:
 
     @functools.wraps(inner)
     def _compile(*arguments: Any, **named: Any) -> Any:
-        recorder.add((monotonic(), recorder.marking_thread(), Course.prepare, Graph()))
+        recorder.safely(_prepare, recorder, Graph())
         begin = monotonic()
         # PyTorch 2.1 empties the dictionary of the variables when it has compiled.
         forms = recorder.safely(_forms_of, arguments[2]) if len(arguments) > 2 else None
@@ -73,7 +79,7 @@ def attach_callbacks(callback: Any, recorder: Recorder) -> None:
     def run_start_callbacks(*arguments: Any, **named: Any) -> Any:
         found = start(*arguments, **named)
         threads.append(recorder.marking_thread())
-        recorder.add((monotonic(), threads[-1], Course.prepare, Graph()))
+        recorder.safely(_prepare, recorder, Graph())
         return found
 
     @functools.wraps(end)
@@ -94,7 +100,7 @@ def attach_graphs(kind: Any, recorder: Recorder, inside: set[int]) -> None:
     def capture_begin(self: Any, *arguments: Any, **named: Any) -> Any:
         graph = vars(self)["_parajoule_graph"] = Graph()
         found = begin(self, *arguments, **named)
-        recorder.add((monotonic(), recorder.marking_thread(), Course.prepare, graph))
+        recorder.safely(_prepare, recorder, graph)
         return found
 
     @functools.wraps(end)
@@ -121,7 +127,8 @@ def _marked_replay(inner: Callable[[Any], Any], recorder: Recorder, inside: set[
             recorder.safely(recorder.succeeds)
             recorder.safely(recorder.follow, None)
         graph = vars(self).get("_parajoule_graph", unknown)
-        recorder.add((monotonic(), thread, Course.replay, graph))
+        mark = recorder.safely(recorder.stacks.mark, graph.kind())
+        recorder.add((monotonic(), thread, Course.replay, mark))
         try:
             return inner(self)
         finally:

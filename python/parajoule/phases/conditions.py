@@ -9,13 +9,21 @@ import contextlib
 import math
 import os
 import pathlib
+import sys
+import weakref
 from typing import Any
 
 from .guard import tolerated
-from .purposes import has_environments
 
 MEMORY_POINTS = 16  # at equal numbers of steps; then every second one is dropped
 TENSOR_CORES_FROM = 8  # the compute capability of Ampere, which brought TF32
+_ENVIRONMENTS = ("dm_env", "envpool", "gym", "gymnasium", "pettingzoo", "pufferlib", "torchrl")
+TRAININGS = "the process runs several trainings, so the set-up of later ones counts as a part of steps"
+
+
+def has_environments() -> bool:
+    """Whether the program has imported a library for reinforcement learning."""
+    return not sys.modules.keys().isdisjoint(_ENVIRONMENTS)
 
 
 def usable_cores() -> int:
@@ -46,6 +54,10 @@ def _host_memory() -> int:
     return (int(resident) - int(shared)) * os.sysconf("SC_PAGE_SIZE")
 
 
+def _free_host_memory() -> int:
+    return 1024 * int(pathlib.Path("/proc/meminfo").read_text().split("MemAvailable:")[1].split()[0])
+
+
 class Conditions:
     def __init__(self, torch: Any) -> None:
         self.gpu: int | None = None  # of the loss
@@ -55,6 +67,8 @@ class Conditions:
         self._detects_anomalies = torch.is_anomaly_enabled
         self._replicated = torch.nn.parallel.DistributedDataParallel
         self._facts: dict[str, Any] = {}
+        self._optimizers: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()
+        self._weight: int | None = None  # the id of the newest optimizer's first one
         self._anomaly_passes = 0
         self._called: set[int] = set()  # models of DDP that will sum the next pass's gradients
         self._summed: set[int] = set()  # those that have done so since the last update
@@ -84,7 +98,8 @@ class Conditions:
             if weight.is_cuda and weight.dim() > 1 and arguments[0].is_floating_point():
                 flops = arguments[0].numel() * weight.numel() // max(1, weight.shape[1])
                 self._flops += flops
-                if (weight.dim() == 2 and weight.dtype == torch.float32
+                # FSDP casts the weight only after this, but the input shows the product's type.
+                if (weight.dim() == 2 and weight.dtype == arguments[0].dtype == torch.float32
                         and not torch.is_autocast_enabled()):
                     self._float32_flops += flops
 
@@ -96,6 +111,19 @@ class Conditions:
             self._needless_sums += len(self._called & self._summed)
             self._summed |= self._called
             self._called.clear()
+
+    def begins_training(self, optimizer: Any) -> bool:
+        """Whether the optimizer is new, has other weights, and all before it are gone."""
+        if id(optimizer) in self._optimizers:
+            return False
+        self._optimizers[id(optimizer)] = optimizer
+        before = self._weight
+        with tolerated:  # A wrapper may have no groups.
+            weight = optimizer.param_groups[0]["params"][0]
+            self._weight = id(weight)
+            if self.gpu is not None:
+                self._facts["update_device"] = "gpu" if weight.is_cuda else "cpu"
+        return len(self._optimizers) == 1 and before not in (None, self._weight)
 
     def updated(self) -> None:
         self._summed.clear()
@@ -142,6 +170,7 @@ class Conditions:
     def _note_memory(self) -> None:
         with tolerated:
             self._memory["host_memory"].append(_host_memory())
+            self._facts["host_free_bytes"] = _free_host_memory()
         if self.gpu is not None:
             with tolerated:  # Other allocators keep no statistics.
                 numbers = self._torch.cuda.memory_stats(self.gpu)

@@ -14,6 +14,8 @@ from time import monotonic
 from typing import Any, Callable
 
 RELAXED = 2  # CU_STREAM_CAPTURE_MODE_RELAXED
+SHORTEST_BASELINE = 0.5  # seconds over which the clocks are compared
+MOST_DRIFT = 0.15
 
 
 class Driver:
@@ -71,6 +73,9 @@ class Device:
         self._last: Any = None  # the last event that was passed, and when
         self._last_passed = 0.0
         self._passed = 0.0  # when the last mark was
+        # The seconds of the program's clock in one of the GPU's, which differ by 7 % under WSL2. They
+        # are measured since a moment at which the GPU was idle.
+        self._rate, self._origin, self._since_origin = 1.0, 0.0, 0.0
         self.follow()
         self.driver = Driver()
 
@@ -120,8 +125,15 @@ class Device:
     def _pass(self, at: float, event: Any, milliseconds: float) -> float:
         """Between two events the GPU's own clock counts. It passes none before it is recorded and
         none after it is seen to have been passed, which keeps its clock with the program's."""
+        expected = self._last_passed + self._rate * milliseconds / 1000
+        passed = min(max(at, expected), monotonic())
+        self._since_origin += milliseconds / 1000
+        if passed != expected and not self._origin:
+            self._origin, self._since_origin = passed, 0.0
+        elif passed != expected and self._since_origin > SHORTEST_BASELINE:
+            rate = (passed - self._origin) / self._since_origin
+            self._rate = min(max(rate, 1 - MOST_DRIFT), 1 + MOST_DRIFT)
         if self._last is not None:
-            at = max(at, self._last_passed + milliseconds / 1000)
             self._spare.append(self._last)
-        self._last, self._last_passed = event, min(at, monotonic())
-        return self._last_passed
+        self._last, self._last_passed = event, passed
+        return passed

@@ -10,7 +10,6 @@ from typing import Any
 
 from .steps import Pass
 
-HANDOVER = 0.005  # seconds that a batch may take from one thread to another: Python's time slice
 MOST_DATASETS = 4096  # of evaluations, that are remembered
 _MOMENT = struct.Struct("d")
 _inherited: list[mmap.mmap] = []  # `Pass.ready` of the last way that has started workers
@@ -48,19 +47,11 @@ class _Restarts:
 
 class Loading:
     def __init__(self) -> None:
-        self.asked = 0.0  # when another thread asked a loader for a batch
-        self.last_batch = (0.0, 0.0)  # the same of the last batch that came, and when it did
         # The seconds that the training has waited, by a loader's workers and whether they persist.
         self._waits: defaultdict[tuple[int, bool], float] = defaultdict(float)
-        self._batches = self._samples = 0
+        self._batches = self._samples = self._epochs = 0
         self._restarts, self._evaluation_restarts = _Restarts(), _Restarts()
         self._evaluated: set[int] = set()  # data sets
-
-    def waits(self, since: float, until: float) -> list[tuple[float, float]]:
-        """The loop has waited for another thread's batch if it went on as soon as that came."""
-        asked, came = max(self.last_batch[0], since), self.last_batch[1]
-        has_waited = came > asked and until - came < HANDOVER + (came - asked) / 2
-        return [(asked, min(came, until))] if has_waited else []
 
     def add_wait(self, way: Pass, seconds: float, samples: int | None) -> None:
         """A batch has come, or without `samples` the end, at which the workers are joined."""
@@ -77,6 +68,7 @@ class Loading:
         """A way through a loader has led to a backward pass."""
         if way.trains:
             return
+        self._epochs += 1
         self._add_batches(way, way.start + way.first_load, len(way.batches), sum(way.batches))
         if way.starts_workers and not is_first:
             self._restarts.add(way)
@@ -98,7 +90,7 @@ class Loading:
             workers, is_persistent = max(waits, key=waits.__getitem__)
             facts.update(self._restarts.facts("loader"), loader_workers=workers,
                          loader_is_persistent=int(is_persistent), loader_batches=self._batches,
-                         loader_samples=self._samples)
+                         loader_samples=self._samples, loader_epochs=self._epochs)
         return facts
 
     def _add_batches(self, way: Pass, seconds: float, batches: int, samples: int) -> None:

@@ -16,13 +16,14 @@ from time import monotonic
 from types import ModuleType
 from typing import Any, Callable
 
-from . import SAVERS, calls, compilation, loading
+from . import calls, compilation, import_seconds, loading
+from . import table as kinds
 from .communication import Communication
+from .counting import is_ready_batch
 from .course import Course
 from .guard import tolerated
 from .models import Models
 from .recorder import ANY_THREAD, Recorder
-from .spans import EVALUATION
 from .steps import Pass
 
 _recorder: Recorder | None = None  # of this process, since PyTorch is there
@@ -45,40 +46,72 @@ def _outside_graphs(marked: Callable[..., Any], inner: Callable[..., Any]) -> Ca
     return calls.outside_graphs(marked, inner, _compiling())
 
 
-def _in_phase(phase: str, inner: Callable[..., Any]) -> Callable[..., Any]:
-    @functools.wraps(inner)
-    def wrapped(*arguments: Any, **named: Any) -> Any:
-        if _recorder is None:  # a tokenizer needs no PyTorch
-            return inner(*arguments, **named)
-        _recorder.add((monotonic(), get_ident(), Course.enter, phase))
-        try:
-            return inner(*arguments, **named)
-        finally:
-            _recorder.add((monotonic(), get_ident(), Course.leave, phase))
-            _recorder.trim()
+class _Between:
+    """Calls `step` between `before` and `after`, which both get its first argument.
 
-    return wrapped
+    It may lie in a class of the program, which cloudpickle sends to other processes by value. So
+    it is pickled as `step` alone.
+    """
+
+    def __init__(self, before: Callable[..., Any], step: Callable[..., Any], after: Callable[..., Any]) -> None:
+        self._before, self._step, self._after = before, step, after
+
+    def __call__(self, *arguments: Any, **named: Any) -> Any:
+        self._before(arguments[0])
+        try:
+            return self._step(*arguments, **named)
+        finally:
+            self._after(arguments[0])
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return functools.partial, (self._step,)
+
+
+def _between(before: Callable[[Any], None], step: Callable[..., Any],
+             after: Callable[[Any], None]) -> Callable[..., Any]:
+    """Returns a method that calls both under the guard. Its attribute `parajoule` shows that."""
+    guarded = _Between(functools.partial(_there()[0].safely, before), step,
+                       functools.partial(_there()[0].safely, after))
+    method: Any = _outside_graphs(guarded, step)
+    method.parajoule = guarded
+    return method  # type: ignore[no-any-return]
 
 
 def _attach_torch(torch: Any) -> None:
     global _recorder, _models
-    _recorder = Recorder(torch, os.environ["PARAJOULE_REGIONS"])
+    _recorder = Recorder(torch, os.environ["PARAJOULE_REGIONS"], import_seconds.get("torch", 0.0))
     _models = Models(torch, _recorder)
     _attach_models(torch, _models)
     _attach_loader(torch, _recorder, _models)
-    _attach_backward(torch, _recorder)
-    _attach_grad(torch, _recorder, _models)
+    _attach_engine(torch, _recorder, _models)
     _attach_optimizers(torch, _recorder)
     _attach_search(torch.optim.LBFGS, _recorder)
     _attach_scaler(getattr(torch.amp, "GradScaler", None) or torch.cuda.amp.GradScaler, _recorder)
-    _attach_modes(torch.nn.Module, _recorder)
     compilation.attach_graphs(torch.cuda.CUDAGraph, _recorder, _models.inside)
     _attach_exit(_recorder)
     _attach_exec("execv", _recorder)
     _attach_exec("execve", _recorder)
-    torch.save = torch.serialization.save = _in_phase("checkpoint", torch.save)
+    _attach_save(torch, _recorder)
     if torch.distributed.is_available():
         Communication(torch, _recorder, _models.inside)
+
+
+def _attach_save(torch: Any, recorder: Recorder) -> None:
+    """PyTorch also pickles a tensor by saving it to a buffer."""
+    inner = torch.save
+
+    @functools.wraps(inner)
+    def save(*arguments: Any, **named: Any) -> Any:
+        if sys._getframe(1).f_globals.get("__name__") == "torch.storage":
+            return inner(*arguments, **named)
+        recorder.safely(recorder.enter, kinds.SAVE)
+        try:
+            return inner(*arguments, **named)
+        finally:
+            recorder.add((monotonic(), get_ident(), Course.leave, kinds.SAVE))
+            recorder.trim()
+
+    torch.save = torch.serialization.save = save
 
 
 def _attach_exit(recorder: Recorder) -> None:
@@ -119,14 +152,18 @@ def _attach_exec(name: str, recorder: Recorder) -> None:
 def _attach_models(torch: Any, models: Models) -> None:
     module = torch.nn.Module
     module.__call__ = calls.wrap(module.__call__, _compiling(), models.inside, models.call,
-                                 models.observers)
+                                 models.observers, models.call_layer)
 
 
 def _attach_loader(torch: Any, recorder: Recorder, models: Models) -> None:
     from torch.utils.data import dataloader
     iterator, add = dataloader._BaseDataLoaderIter, recorder.add
     begin, inner = dataloader.DataLoader.__iter__, iterator.__next__
-    take, taken = Course.take, Course.taken
+
+    def take(way: Pass) -> None:
+        mark = recorder.stacks.mark(kinds.LOADER, 4)
+        recorder.gradients.cut()
+        add((monotonic(), get_ident(), Course.take, (way, mark)))
 
     def note_batch(batch: Any) -> None:
         if recorder.has_peers():
@@ -142,7 +179,7 @@ def _attach_loader(torch: Any, recorder: Recorder, models: Models) -> None:
         if way.starts_workers:
             with tolerated:  # The process may have no memory to map.
                 loading.watch_workers(way)
-        add((monotonic(), get_ident(), take, way))
+        recorder.safely(take, way)
         try:
             # With workers that are kept, it is the iterator of the way before.
             getattr(own.get("_iterator"), "__dict__", {}).pop("_parajoule_sizes", None)
@@ -157,37 +194,42 @@ def _attach_loader(torch: Any, recorder: Recorder, models: Models) -> None:
         own = self.__dict__
         way = own.get("_parajoule_pass") or own.setdefault("_parajoule_pass", Pass())
         samples = None
-        add((monotonic(), get_ident(), take, way))
+        recorder.safely(take, way)
         try:
             batch = inner(self)
             if way.ready is not None:
                 recorder.safely(loading.note_first_batch, way)
             sizes = own.get("_parajoule_sizes")
             samples = sizes.popleft() if sizes else 0
+            if samples == 1 and recorder.safely(is_ready_batch, batch):
+                samples = 0
             if not recorder.trains and samples and way.gradients:
                 recorder.safely(note_batch, batch)
             return batch
         finally:
             now = monotonic()
-            add((now, get_ident(), taken, samples))
+            add((now, get_ident(), Course.taken, samples))
             if now > recorder.due:
                 recorder.hand_on()
 
     dataloader.DataLoader.__iter__ = __iter__
     iterator.__next__ = __next__
     _attach_sizes(iterator, recorder)
-    _attach_workers(dataloader)
+    _attach_workers(dataloader, recorder)
 
 
-def _attach_workers(dataloader: Any) -> None:
+def _attach_workers(dataloader: Any, recorder: Recorder) -> None:
     """A worker makes its fetcher when it has started, and has run `worker_init_fn`."""
     inner = dataloader._DatasetKind.create_fetcher
 
     @functools.wraps(inner)
     def create_fetcher(*arguments: Any, **named: Any) -> Any:
         with tolerated:
-            if getattr(dataloader.get_worker_info(), "id", None) == 0:
-                loading.tell_ready()
+            worker = dataloader.get_worker_info()
+            if worker is not None:
+                recorder.ticker.stop()
+                if worker.id == 0:
+                    loading.tell_ready()
         return inner(*arguments, **named)
 
     dataloader._DatasetKind.create_fetcher = staticmethod(create_fetcher)
@@ -214,69 +256,76 @@ def _attach_sizes(iterator: Any, recorder: Recorder) -> None:
     iterator._next_index = _next_index
 
 
-def _attach_backward(torch: Any, recorder: Recorder) -> None:
-    inner, add = torch.autograd.backward, recorder.add
-    begin, end = Course.backward, Course.passed
+def _attach_engine(torch: Any, recorder: Recorder, models: Models) -> None:
+    """Every pass ends up at autograd's engine, which Megatron-LM calls directly."""
+    add, inner = recorder.add, torch._C._ImperativeEngine.run_backward
 
-    def begin_pass(root: Any, thread: int) -> Any:
-        if recorder.follows:
-            recorder.follow(root)
+    def begin_pass(roots: Any, accumulates: bool) -> tuple[int, Any] | None:
+        """Returns the thread of its marks, and a hook to remove."""
+        thread = recorder.marking_thread()
+        if not roots or getattr(roots[0], "is_meta", False) or (
+                not accumulates and thread in models.inside):  # a part of a forward pass
+            return None
+        mark = recorder.stacks.mark(kinds.BACKWARD if accumulates else kinds.GRADIENT, 4)
+        if accumulates and recorder.follows:
+            recorder.follow(roots[0])
             if not recorder.trains:
                 recorder.begin_training()
-        if thread != ANY_THREAD:
+        if accumulates and thread != ANY_THREAD:
             recorder.count_backward()
-        add((monotonic(), thread, begin, None))
+        if thread == recorder.thread:
+            if thread in models.inside:
+                models.look_inside()
+            recorder.gradients.walk(mark, roots)
+        recorder.differentiated |= not accumulates
+        add((monotonic(), thread, Course.backward if accumulates else Course.differentiate, mark))
         recorder.begin_backward()
-        return recorder.hook(root) if recorder.peers else None
+        return thread, recorder.hook(roots[0]) if accumulates and recorder.peers else None
 
-    @functools.wraps(inner)
-    def backward(tensors: Any, *arguments: Any, **named: Any) -> Any:
-        root = tensors[0] if isinstance(tensors, (list, tuple)) and tensors else tensors
-        if getattr(root, "is_meta", False) or not recorder.guard.works:
-            return inner(tensors, *arguments, **named)
-        thread = recorder.safely(recorder.marking_thread)
-        hook = recorder.safely(begin_pass, root, thread)
-        try:
-            return inner(tensors, *arguments, **named)
-        finally:
-            recorder.sharing.depth -= 1
-            if hook is not None:
-                hook.remove()
-            add((monotonic(), thread, end, None))
+    class Engine(torch._C._ImperativeEngine):  # type: ignore[misc]
+        def run_backward(self, *arguments: Any, **named: Any) -> Any:
+            accumulates = bool(named.get("accumulate_grad", arguments[6:7] == (True,)))
+            begun = recorder.safely(begin_pass, arguments[0] if arguments else named.get("tensors"),
+                                    accumulates)
+            if begun is None:
+                return inner(self, *arguments, **named)
+            try:
+                return inner(self, *arguments, **named)
+            finally:
+                recorder.sharing.depth -= 1
+                if begun[1] is not None:
+                    begun[1].remove()
+                add((monotonic(), begun[0], Course.passed if accumulates else Course.leave,
+                     kinds.GRADIENT))
+                if not accumulates:
+                    recorder.trim()
 
-    torch.autograd.backward = backward
+    torch.autograd.Variable._execution_engine = Engine()
 
 
-def _attach_grad(torch: Any, recorder: Recorder, models: Models) -> None:
-    inner, add = torch.autograd.grad, recorder.add
+def _begin_update(kind: str) -> None:
+    recorder = _there()[0]
+    recorder.add((monotonic(), get_ident(), Course.update, recorder.stacks.mark(kind, 5)))
 
-    @functools.wraps(inner)
-    def grad(*arguments: Any, **named: Any) -> Any:
-        if get_ident() in models.inside:  # a part of its forward pass
-            return inner(*arguments, **named)
-        recorder.differentiated = True
-        add((monotonic(), get_ident(), Course.differentiate, None))
-        recorder.safely(recorder.begin_backward)
-        try:
-            return inner(*arguments, **named)
-        finally:
-            recorder.sharing.depth -= 1
-            add((monotonic(), get_ident(), Course.differentiated, None))
-            recorder.trim()
 
-    torch.autograd.grad = grad
+def _end_update(optimizer: Any) -> None:
+    recorder, now = _there()[0], monotonic()
+    recorder.gradients.cut()
+    recorder.add((now, get_ident(), Course.updated, id(optimizer)))
+    if now > recorder.due:
+        recorder.hand_on()
 
 
 def _attach_scaler(scaler: Any, recorder: Recorder) -> None:
     """Its `step` ends a step also where it skips that of the optimizer."""
-    inner, add = scaler.step, recorder.add
+    inner = scaler.step
 
     def step(self: Any, optimizer: Any, *arguments: Any, **named: Any) -> Any:
-        add((monotonic(), get_ident(), Course.update, -id(optimizer)))
+        recorder.safely(lambda: _begin_update(kinds.UPDATE))
         try:
             return inner(self, optimizer, *arguments, **named)
         finally:
-            add((monotonic(), get_ident(), Course.updated, -id(optimizer)))
+            recorder.safely(_end_update, optimizer)
 
     scaler.step = _outside_graphs(step, inner)
 
@@ -284,26 +333,19 @@ def _attach_scaler(scaler: Any, recorder: Recorder) -> None:
 def _attach_optimizers(torch: Any, recorder: Recorder) -> None:
     """PyTorch changes an optimizer's class when it makes the first one, and so do we, just before.
     Its global hooks would not do: the compiler traces them even where it cannot trace the step."""
-    base, add, begin, end = torch.optim.Optimizer, recorder.add, Course.update, Course.updated
+    base = torch.optim.Optimizer
     name = "_patch_step_function" if hasattr(base, "_patch_step_function") else "_hook_for_profile"
     patch = getattr(base, name)
-
-    def before(optimizer: Any) -> None:
-        add((monotonic(), get_ident(), begin, id(optimizer)))
 
     def after(optimizer: Any) -> None:
         if recorder.differentiated and not recorder.trains:
             recorder.begin_training()
-        recorder.updated()
-        now = monotonic()
-        add((now, get_ident(), end, id(optimizer)))
-        if now > recorder.due:
-            recorder.hand_on()
+        recorder.updated(optimizer)
+        _end_update(optimizer)
 
     def mark_steps(kind: Any) -> None:
-        if not getattr(kind.step, "parajoule", False):
-            kind.step = _outside_graphs(_between(before, kind.step, after), kind.step)
-            kind.step.parajoule = True
+        if not isinstance(getattr(kind.step, "parajoule", None), _Between):
+            kind.step = _between(lambda _: _begin_update(kinds.UPDATE), kind.step, after)
 
     def mark_and_patch(self: Any) -> None:
         recorder.safely(mark_steps, type(self))
@@ -323,48 +365,6 @@ def _attach_search(optimizer: Any, recorder: Recorder) -> None:
     optimizer._gather_flat_grad = _outside_graphs(gather, inner)
 
 
-def _between(before: Callable[..., None], step: Callable[..., Any],
-             after: Callable[..., None]) -> Callable[..., Any]:
-    recorder = _there()[0]
-
-    @functools.wraps(step)
-    def metered(self: Any, *arguments: Any, **named: Any) -> Any:
-        recorder.safely(before, self)
-        try:
-            return step(self, *arguments, **named)
-        finally:
-            recorder.safely(after, self)
-            if not recorder.guard.works:
-                recorder.trim()
-
-    return metered
-
-
-def _attach_modes(module: Any, recorder: Recorder) -> None:
-    """`eval()` gets a mark, and only the first `train()` after it, which calls every layer's."""
-    evaluate, train, add = module.eval, module.train, recorder.add
-    evaluates = False
-
-    def marked_eval(self: Any) -> Any:
-        nonlocal evaluates
-        found = evaluate(self)
-        if recorder.safely(recorder.purposes.trusts_mode):
-            add((monotonic(), get_ident(), Course.evaluate, None))
-            recorder.trim()
-            evaluates = True
-        return found
-
-    def marked_train(self: Any, mode: bool = True) -> Any:
-        nonlocal evaluates
-        if evaluates and mode:
-            evaluates = False
-            add((monotonic(), get_ident(), Course.train, None))
-        return train(self, mode)
-
-    module.eval = _outside_graphs(marked_eval, evaluate)
-    module.train = _outside_graphs(marked_train, train)
-
-
 def _attach_compiler(rules: Any) -> None:
     """torch.compile leaves our files out of what it compiles, as it does those of PyTorch."""
     for name in [*sys.modules]:
@@ -378,60 +378,37 @@ def _attach_frames(frames: Any) -> None:
         frames.skip_code(code)
 
 
-def _attach_savers(module: Any) -> None:
-    """No version has them all. Where one is missing, the files that it would write still count."""
-    for path in SAVERS[module.__name__]:
-        kind, _, name = path.rpartition(".")
-        owner = getattr(module, kind, None) if kind else module
-        if hasattr(owner, name):
-            setattr(owner, name, _in_phase("checkpoint", getattr(owner, name)))
-
-
-def _attach_schedules(module: Any) -> None:
-    """A schedule's `step` is the call of the whole model, with the waits for other stages."""
-    add = _there()[0].add
-
-    def before(schedule: Any) -> None:
-        stage = schedule._stages[0] if hasattr(schedule, "_stages") else schedule._stage
-        if schedule._has_backward:
-            add((monotonic(), get_ident(), Course.schedule, id(stage.submod)))
-        else:
-            add((monotonic(), get_ident(), Course.infer, EVALUATION))
-
-    def after(schedule: Any) -> None:
-        if not schedule._has_backward:
-            add((monotonic(), get_ident(), Course.inferred, None))
-
-    for kind in (module.PipelineScheduleSingle, module.PipelineScheduleMulti):
-        kind.step = _between(before, kind.step, after)
-
-
 def _attach_pipeline(module: Any) -> None:
     """A stage runs its passes in the order of a schedule, and some by autograd.grad."""
     (recorder, models), stage = _there(), module._PipelineStageBase
     inner, add = stage.forward_one_chunk, recorder.add
 
+    def kind_of(self: Any) -> str:
+        return kinds.CALL if self.has_backward else kinds.CALL_WITHOUT_GRADIENTS
+
     def begin_chunk(self: Any, fwd_chunk_id: int, args: Any, kwargs: Any = None, *_: Any,
                     **__: Any) -> None:
+        mark = recorder.stacks.mark(kind_of(self))
         if self.has_backward:
             given = models.input_of(self.submod, args or (), kwargs or {})[0]
-            add((monotonic(), get_ident(), Course.microbatch, (self.stage_index, given)))
+            given.mark, mark.is_trained = mark, True
+            add((monotonic(), get_ident(), Course.microbatch, (self.stage_index, fwd_chunk_id, given)))
         else:
-            add((monotonic(), get_ident(), Course.infer, EVALUATION))
+            add((monotonic(), get_ident(), Course.infer, mark))
 
     @functools.wraps(inner)
-    def forward_one_chunk(*arguments: Any, **named: Any) -> Any:
-        recorder.safely(functools.partial(begin_chunk, *arguments, **named))
+    def forward_one_chunk(self: Any, *arguments: Any, **named: Any) -> Any:
+        recorder.safely(functools.partial(begin_chunk, self, *arguments, **named))
         try:
-            return inner(*arguments, **named)
+            return inner(self, *arguments, **named)
         finally:
-            add((monotonic(), get_ident(), Course.inferred, None))
+            add((monotonic(), get_ident(), Course.leave, kind_of(self)))
 
     def before(self: Any) -> None:
         if self.has_backward:
             if not recorder.trains:
                 recorder.begin_training()
-            add((monotonic(), get_ident(), Course.backward, None))
+            add((monotonic(), get_ident(), Course.backward, recorder.stacks.mark(kinds.BACKWARD)))
 
     def after(self: Any) -> None:
         if self.has_backward:
@@ -450,15 +427,9 @@ def _attach_method(module: Any) -> None:
     def before(method: Any) -> None:
         recorder.facts["library"] = "parajoule"
         recorder.facts["period"] = method._training.traits.period
-        mark = Course.exchange if recorder.has_peers() else Course.update
-        recorder.add((monotonic(), get_ident(), mark, id(method)))
+        _begin_update(kinds.EXCHANGE if recorder.has_peers() else kinds.UPDATE)
 
-    def after(method: Any) -> None:
-        recorder.add((monotonic(), get_ident(), Course.updated, id(method)))
-        if monotonic() > recorder.due:
-            recorder.hand_on()
-
-    module.Method.step = _between(before, module.Method.step, after)
+    module.Method.step = _between(before, module.Method.step, _end_update)
 
 
 ATTACH: dict[str, Callable[[ModuleType], None]] = {
@@ -468,7 +439,5 @@ ATTACH: dict[str, Callable[[ModuleType], None]] = {
     "torch._dynamo.eval_frame": _attach_frames,
     "torch._dynamo.convert_frame": lambda module: compilation.attach_frames(module, _there()[0]),
     "torch._dynamo.callback": lambda module: compilation.attach_callbacks(module, _there()[0]),
-    "torch.distributed.pipelining.schedules": _attach_schedules,
     "torch.distributed.pipelining.stage": _attach_pipeline,
-    "parajoule.torch.method": _attach_method,
-    **dict.fromkeys(SAVERS, _attach_savers)}
+    "parajoule.torch.method": _attach_method}

@@ -14,14 +14,17 @@ from threading import get_ident
 from time import monotonic
 from typing import Any, Callable, Iterator, NamedTuple
 
+from . import table as kinds
 from .counting import Batch, Lookups, are_alike, entries_in, holds_indices, may_be_sample
 from .course import Course
 from .flops import Uses
 from .guard import tolerated
 from .layers import is_replica
 from .padding import Padding
-from .recorder import Recorder
+from .recorder import ANY_THREAD, Recorder
+from .sites import text
 from .steps import Input
+from .table import Mark
 from .tables import tables_of
 from .weights import Weights
 
@@ -61,6 +64,8 @@ class Models:
     def __init__(self, torch: Any, recorder: Recorder) -> None:
         self.inside: set[int] = set()  # threads that are within a model
         self.observers: list[Any] = []  # of the layers that a model calls
+        self._call = Mark(kinds.CALL, ()), _Module(None, False, False)  # the last one with a mark
+        self._is_timed = False  # The layers of this call get marks.
         self._torch, self._recorder = torch, recorder
         self._inner = torch.nn.Module.__call__
         self._known: dict[int, _Module] = {}
@@ -96,13 +101,42 @@ class Models:
             self.inside.discard(thread)
             if thread == self._recorder.thread:
                 self.observers.clear()
+                self._is_timed = False
             for after in afterwards or ():
                 safely(after, found)
 
+    def call_layer(self, layer: Any, arguments: Any, named: Any) -> Any:
+        """Calls a module within a model that has `observers`."""
+        for observe in self.observers:
+            observe(layer, arguments)
+        if not self._is_timed or get_ident() != self._recorder.thread:
+            return self._inner(layer, *arguments, **named)
+        found = None
+        self._recorder.add((monotonic(), get_ident(), Course.enter_layer, None))
+        try:
+            found = self._inner(layer, *arguments, **named)
+            return found
+        finally:
+            self._recorder.safely(self._leave_layer, layer, found)
+
+    def _leave_layer(self, layer: Any, result: Any) -> None:
+        """A reentrant checkpoint gets its gradients later."""
+        now, recorder = monotonic(), self._recorder
+        has_gradients = next(self.tensors_in(result), None) is None or self._needs_gradients(result) or (
+            recorder.recomputes and not self._torch.is_grad_enabled())
+        recorder.add((now, get_ident(), Course.leave_layer,
+                      (text(type(layer).__name__), has_gradients, self._call[0])))
+
     def _begin_call(self, module: Any, arguments: Any, named: Any) -> list[_After] | None:
         thread, recorder = get_ident(), self._recorder
+        has_gradients = self._torch.is_grad_enabled()
+        if recorder.sharing.depth and recorder.marking_thread() in (ANY_THREAD, recorder.thread):
+            recorder.recomputes = True
+            self.inside.add(thread)
+            recorder.add((monotonic(), ANY_THREAD, Course.enter, (kinds.RECOMPUTATION, None)))
+            return [self._end_recomputation]
         if thread != recorder.thread and (is_replica(module) or recorder.trains and not (
-                self._torch.is_grad_enabled() and recorder.succeeds())):
+                has_gradients and recorder.succeeds())):
             self._begin_in_background(module)
             return None
         known = self._count_call(module)
@@ -112,31 +146,40 @@ class Models:
         if now > recorder.due:
             recorder.hand_on()
         self.inside.add(thread)
-        if not self._torch.is_grad_enabled():
+        mark = recorder.stacks.mark(
+            kinds.CALL_WITHOUT_GRADIENTS if not has_gradients else
+            kinds.CALL if getattr(module, "training", True) else kinds.CALL_IN_EVAL_MODE, 5)
+        mark.callee, returns, self._call = type(module).__name__, recorder.returns, (mark, known)
+        recorder.gradients.cut(mark)
+        if not has_gradients:
+            if returns.wants(mark, recorder.conditions.updates):
+                returns.add(mark, Batch((*arguments, named), None).first.tensor)
             self._encoded = None
-            recorder.add((now, thread, Course.infer, recorder.purposes.of_call()))
+            recorder.add((now, thread, Course.infer, mark))
             return [self._end_inference]
         if recorder.follows:
             recorder.follow(None if recorder.trains else self._weight(module))
         given, batch = self.input_of(module, arguments, named)
-        tensor = batch.first.tensor
+        given.mark, tensor = mark, batch.first.tensor
         if type(tensor) is self._torch.Tensor and tensor.is_meta:  # a dry run
             return None
-        purpose = recorder.needless_gradients.purpose_of(module, tensor, given,
-                                                         recorder.conditions.updates)
-        if purpose:
-            recorder.add((now, thread, Course.infer, purpose))
-            return [self._end_inference]
+        if returns.searches if mark.is_trained else returns.wants(mark, recorder.conditions.updates):
+            returns.add(None if mark.is_trained else mark, tensor)
         if recorder.sharing.active:
             self._gather_evidence(module, known, given, tensor)
         masked = functools.partial(_masked_texts, module, batch, arguments, named)
         if known.weights.are_frozen(module) and not self._needs_gradients((arguments, named)):
-            recorder.add((now, thread, Course.infer, recorder.purposes.of_call()))
+            recorder.add((now, thread, Course.infer, mark))
             return [self._end_inference, functools.partial(self._end_frozen, known, given, masked)]
         recorder.add((now, thread, Course.call, given))
         if recorder.peers:
             recorder.conditions.call(module)
         afterwards = [self._end_call, *self._count_tokens(known, given, batch, masked)]
+        if known.calls > 2 and (known.calls - 1) & (known.calls - 2) == 0:  # calls 3, 5, 9, 17 ...
+            self._is_timed = True
+            self.observers.append(lambda *_: None)
+            recorder.add((now, thread, Course.enter_layer, None))
+            afterwards.insert(0, functools.partial(self._leave_layer, module))
         if given.packed and len(batch.shape) == 1 and not given.tokens:
             afterwards.append(functools.partial(_count_scores, given, batch.shape))
         elif (known.undecided or known.axis != 0) and len(batch.shape) in (2, 3):
@@ -159,11 +202,20 @@ class Models:
         recorder.models[id(module)] = known.reference, known.uses
         recorder.sharing.call(given, tensor, recorder.has_peers())
 
-    def _end_call(self, _result: Any) -> None:
-        self._recorder.add((monotonic(), get_ident(), Course.called, None))
+    def look_inside(self) -> None:
+        """The model runs a backward pass itself, so from now on, the modules within it are models."""
+        mark, known = self._call
+        mark.is_trained, known.has_weights = True, False
+
+    def _end_call(self, result: Any) -> None:
+        self._recorder.gradients.cut(self._call[0], True)
+        self._end_inference(result)
 
     def _end_inference(self, _result: Any) -> None:
-        self._recorder.add((monotonic(), get_ident(), Course.inferred, None))
+        self._recorder.add((monotonic(), get_ident(), Course.leave, self._call[0].kind))
+
+    def _end_recomputation(self, _result: Any) -> None:
+        self._recorder.add((monotonic(), ANY_THREAD, Course.leave, kinds.RECOMPUTATION))
 
     def _begin_in_background(self, module: Any) -> None:
         """A thread that does not train gets no marks, but its GPU belongs to the rank."""

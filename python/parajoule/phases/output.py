@@ -12,7 +12,8 @@ import os
 import tempfile
 from collections import deque
 
-from .spans import OTHER, Spans
+from .naming import OTHER
+from .spans import Spans
 
 KIB, MIB = 1 << 10, 1 << 20
 HEADROOM = 16 * KIB  # of the file's bound, kept for facts, warnings and the sums at exit
@@ -94,18 +95,24 @@ class Output:
         self._lines: deque[str] = deque()
         self._sums: list[Sum] = []
 
-    def write(self, text: str) -> None:
-        """Also writes what has waited, as far as there is room."""
+    def write(self, text: str, is_whole: bool = False) -> None:
+        """Also writes what has waited, as far as there is room. A text that `is_whole` is neither
+        reordered nor summed; see `has_room`."""
         waits = self._rest or self._notes or self._lines or self._sums
         if not waits and not text:
             return
         room = self._room()
-        if not waits and len(text) <= room - HEADROOM:
+        if not waits and (len(text) <= room - HEADROOM or is_whole):
             self._append(text)
             return
         for line in text.splitlines(keepends=True):
             self._keep(line)
         self._drain(room)
+
+    def has_room(self, size: int) -> bool:
+        """Whether so many bytes and the next lines would be written at once, and so in order."""
+        waits = self._rest or self._notes or self._lines or self._sums
+        return not waits and size <= self._room() - 4 * HEADROOM
 
     def finish(self) -> None:
         """Writes all that waits, in as few sums as it takes."""

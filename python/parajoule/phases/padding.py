@@ -20,6 +20,7 @@ RUNS = 2048  # A longer run is this many times shorter than the past.
 MOST_ELEMENTS = 1 << 22  # of a mask that is copied
 MOST_WAITING = 256  # copies that a GPU has yet to make
 LEAST_KNOWN = 0.95  # of the sampled tokens, for a result
+SHORTEST_FILLING = 6  # equal tokens at the end of a row, which no text has by chance
 FILLED = 0.9  # of a batch's length; a longest sequence below that is clearly shorter
 
 
@@ -27,7 +28,8 @@ class _Sample(NamedTuple):
     weight: int  # the batches that it stands for
     place: int  # among the texts of its batch
     copy: Copy
-    padding_index: int | None  # None: the copy is a mask
+    is_mask: bool
+    padding_index: int | None
 
 
 class Padding:
@@ -62,14 +64,13 @@ class Padding:
             self._is_replayed = self._is_replayed or is_captured(tokens)
             has_mask = is_tensor(mask) and mask.shape == tokens.shape
             copy = None
-            if (has_mask or padding_index is not None) and not self._is_replayed and (
+            if not self._is_replayed and (
                     0 < tokens.numel() <= MOST_ELEMENTS and len(self._waiting) < MOST_WAITING):
                 copy = copy_of(mask if has_mask else tokens)
             if copy is None:
                 self._unknown += weight * tokens.numel()
             else:
-                self._waiting.append(_Sample(weight, place, copy,
-                                             None if has_mask else padding_index))
+                self._waiting.append(_Sample(weight, place, copy, has_mask, padding_index))
 
     def is_awaited(self) -> bool:
         return bool(self._waiting)
@@ -91,7 +92,9 @@ class Padding:
     def _read(self, sample: _Sample) -> None:
         values, weight = sample.copy.values, sample.weight
         rows = values if values.dim() == 2 else values.reshape(-1, values.shape[-1])
-        lengths = _lengths_in(rows, sample.padding_index)
+        lengths = (_lengths_by_mask(rows) if sample.is_mask else
+                   _lengths_by_ends(rows) if sample.padding_index is None else
+                   _lengths_by_index(rows, sample.padding_index))
         if not (lengths and all(lengths)):  # A mask with an empty row may mark the padding instead.
             self._unknown += weight * values.numel()
             return
@@ -100,14 +103,27 @@ class Padding:
         self._padding += weight * padding
         self._longest += weight * max(lengths) * len(lengths)
         self._varies = self._varies or self._lengths.setdefault(sample.place, length) != length
-        self._has_evidence = self._has_evidence or sample.padding_index is None or padding > 0
+        self._has_evidence = self._has_evidence or sample.is_mask or padding > 0
 
 
-def _lengths_in(values: Any, padding_index: int | None) -> list[int]:
-    """Returns the real tokens of each sequence, or nothing if the values do not show them."""
-    if padding_index is None:
-        is_additive = values.is_floating_point() and bool((values < 0).any())
-        return [] if is_additive else values.count_nonzero(1).tolist()
+# These return the real tokens of each sequence, or nothing if the values do not show them.
+
+
+def _lengths_by_mask(mask: Any) -> list[int]:
+    is_additive = mask.is_floating_point() and bool((mask < 0).any())
+    return [] if is_additive else mask.count_nonzero(1).tolist()
+
+
+def _lengths_by_ends(tokens: Any) -> list[int]:
+    """A causal model needs no mask, so only a token that fills the end of a row shows padding."""
+    ends = tokens[:, -SHORTEST_FILLING:].tolist()
+    filler = next((end[0] for end in ends if end == end[:1] * SHORTEST_FILLING), None)
+    if filler is None:
+        return [tokens.shape[1]] * len(tokens)
+    return (tokens != filler).flip(1).cumsum(1).count_nonzero(1).tolist()  # type: ignore[no-any-return]
+
+
+def _lengths_by_index(values: Any, padding_index: int) -> list[int]:
     # An index that occurs within sequences has a meaning, such as the end of a packed document.
     real = values != padding_index
     for rows in (real, real.t()) if len(real) > 2 else (real,):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from .stacks import text
+from .sites import text
 
 MOST_FUNCTIONS = 1024
 MOST_FORMS = 1024  # of one argument

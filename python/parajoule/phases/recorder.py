@@ -12,21 +12,22 @@ from threading import Lock, get_ident
 from time import monotonic
 from typing import Any, Callable, Iterable
 
-from . import flops, layers
-from .conditions import Conditions
+from . import flops, layers, sites
+from .conditions import TRAININGS, Conditions, has_environments
 from .course import Course
 from .device import Device, unreadable
 from .gpus import Gpus
+from .gradients import Gradients
 from .guard import Guard, say, tolerated
 from .launch import launch_id
-from .needless_gradients import NeedlessGradients
 from .output import Output
-from .purposes import Purposes
 from .recompilations import Compilations
+from .returns import Returns
 from .sharing import Sharing
 from .spans import TOGETHER
-from .stacks import NO_SAMPLES, Sampler, can_sample
-from .ticker import Ticker
+from .stacks import NO_SAMPLES, Sample, Stacks, can_sample
+from .table import Frame
+from .ticker import PERIOD, Ticker
 
 FIELDS = 4  # of a mark: the moment, the thread, a function of `Course`, and what it is about; where
 # there may be a GPU, also its event
@@ -35,13 +36,13 @@ MOST_MARKS = 20_000  # that wait; beyond it, they get the program's time instead
 MOST_FOREIGN = 4096  # marks of other threads that are kept, because one of those may train next
 LATE = 0.1  # seconds after `due` from which the ticker works on the marks
 ANY_THREAD = 0  # in place of the thread: one of autograd's, while that of the training waits
-# Of other threads only the loaders count, for which the training may wait, and graphs that train.
-IN_BACKGROUND: dict[Any, Any] = {Course.take: Course.asked, Course.taken: Course.loaded,
-                                 Course.replayed: Course.train_elsewhere}
+# Of other threads only the sizes of batches count, and graphs that train.
+IN_BACKGROUND: dict[Any, Any] = {Course.taken: Course.loaded, Course.replayed: Course.train_elsewhere}
 PREPARING = (Course.prepare, Course.prepared)
 PROFILE_PERIOD = 2.0  # seconds between two reports of the facts that keep changing, at least
 PROFILE_GROWTH = 0.02  # of the training's time, which keeps the reports of a long one few
-CALLERS_PERIOD = 16  # backward passes between two looks at their callers
+SET_UP = 1.0  # seconds between two trainings from which they get a warning
+START_SAMPLES = 200  # Before the training, the period of samples is this part of the time so far.
 
 
 def _this_thread() -> threading.Thread | None:
@@ -65,7 +66,7 @@ class Recorder:
         F <key> <value>                      a fact; docs/record.md lists them
     """
 
-    def __init__(self, torch: Any, folder: str) -> None:
+    def __init__(self, torch: Any, folder: str, import_seconds: float = 0.0) -> None:
         self._torch, self._cuda, self._folder = torch, torch.cuda, folder
         self._marks: list[Any] = []
         self._has_devices = bool(torch.version.cuda or torch.version.hip)
@@ -75,18 +76,24 @@ class Recorder:
         self._task = getattr(torch._C, "_current_graph_task_id", lambda: -1)
         self.guard = Guard(self._give_up)
         self.safely = self.guard.call
-        self._begin()
+        self._begin(import_seconds)
+        if import_seconds:
+            stack = (*self.stacks.sample(self.thread).stack, Frame("torch", "<module>", 0, True))
+            self._add_sample(Sample(monotonic(), import_seconds, stack))
+            self.ticker.start()
         os.register_at_fork(before=self._before_fork, after_in_child=self._forked)
         atexit.register(self.finish)
 
-    def _begin(self) -> None:
+    def _begin(self, since: float = 0.0) -> None:
+        """`since`: the seconds of the past for which there is a sample."""
         self.peers = False  # there are other ranks
         self.trains = False  # there was a backward pass, so its thread and GPU are known
         self.follows = True  # `follow` has something to do
         self.differentiated = False  # autograd.grad was called, which may stand for one
+        self.recomputes = False  # A backward pass has called a module.
         self._place: tuple[Any, Any] = (0, 1)  # the rank, and the number of ranks
         self._output: Output | None = None
-        self._ticker = Ticker(self._tick)
+        self.ticker = Ticker(self._tick)
         self._in_background = False  # The thread that holds the lock must not call PyTorch.
         self._uuids = "-"
         self._head = ""
@@ -95,10 +102,10 @@ class Recorder:
         self.sharing = Sharing(self._torch, self._weights)
         self.conditions = Conditions(self._torch)
         self.compilations = Compilations()
-        self.purposes = Purposes()
-        self.needless_gradients = NeedlessGradients(self.purposes)
-        self._sampler = Sampler(self.purposes.training_codes)
-        self._began = self._profile_due = 0.0
+        self.gradients = Gradients(self._torch)
+        self.returns = Returns()
+        self._began = self._updated = monotonic()
+        self._profile_due = 0.0
         self.facts: dict[str, Any] = {}
         self._written: dict[str, Any] = {}  # of the facts
         self._described: list[dict[int, Any]] = []  # such models, each time that they changed
@@ -111,10 +118,11 @@ class Recorder:
         self._marks.clear()
         now = monotonic()
         self.due = now + TOGETHER
-        self._course = Course(now, self._write)
+        self._course = Course(now - since, self._write, self._has_room)
+        self.stacks = Stacks(self._course.table)
 
     def _before_fork(self) -> None:
-        if self._ticker.stop_for_fork():
+        if self.ticker.stop_for_fork():
             self._work_in_background(unreadable, self._course.publish)
             self.due = 0.0  # The next `hand_on` starts the ticker again.
 
@@ -197,10 +205,10 @@ class Recorder:
         self._find_gpus()
         self._began = monotonic()
         self._profile_due = self._began + PROFILE_PERIOD
-        self._sampler.resume()
+        self.ticker.period, self._course.table.has_environments = PERIOD, has_environments()
         if not can_sample():
             self._course.steps.warn(NO_SAMPLES)
-        self._ticker.start()
+        self.ticker.start()
         # A process of multiprocessing ends without what atexit knows.
         if "multiprocessing.util" in sys.modules:
             sys.modules["multiprocessing.util"].Finalize(None, self.finish, exitpriority=100)
@@ -210,13 +218,10 @@ class Recorder:
         if not self.succeeds() and get_ident() != self.thread:
             self.add((monotonic(), ANY_THREAD, Course.train_elsewhere, None))
             return
-        passes = self.conditions.passes
-        if passes < CALLERS_PERIOD or passes % CALLERS_PERIOD == 0:
-            self.purposes.note_training()
         self.conditions.backward()
-        for given in self.needless_gradients.backward():
-            self.add((monotonic(), self.thread, Course.call, given))
-            self.add((monotonic(), self.thread, Course.called, None))
+
+    def enter(self, kind: str) -> None:
+        self.add((monotonic(), self.marking_thread(), Course.enter, (kind, self.stacks.mark(kind))))
 
     def begin_backward(self) -> None:
         """The caller lowers `sharing.depth` when the pass is over."""
@@ -226,13 +231,14 @@ class Recorder:
             self._course.in_microbatches = sharing.sends
         sharing.depth += 1
 
-    def updated(self) -> None:
+    def updated(self, optimizer: Any) -> None:
         """An optimizer has taken its step, so FSDP has no gathered weights in the model."""
         self.sharing.updated()
         if get_ident() == self.thread:
+            before, self._updated = self._updated, monotonic()
+            if self.conditions.begins_training(optimizer) and self._updated - before > SET_UP:
+                self._course.steps.warn(TRAININGS)
             self.conditions.updated()
-            if not self.purposes.training_codes:  # as with autograd.grad
-                self.purposes.note_training()
         if self.models and self.models not in self._described and len(self._described) < MODELS:
             self._describe()
         self.models = {}
@@ -267,7 +273,7 @@ class Recorder:
         self.hand_on(last=True)
         self._works = False
         with self.guard:
-            self._ticker.stop()
+            self.ticker.stop()
 
     def hook(self, root: Any) -> Any:
         """Has the backward pass from there say when it has nothing more to compute: what is left
@@ -329,18 +335,23 @@ class Recorder:
             self.peers = self.has_peers()
             self._course.catch_up(monotonic())
             if self.trains:
-                self._ticker.start()
+                self.ticker.start()
 
     def trim(self) -> None:
         """Bounds the marks of a process that never comes to `hand_on`. Any thread may call it."""
         if len(self._marks) > (FIELDS + 1) * 2 * MOST_MARKS:
             self._work_in_background(unreadable, self._course.catch_up)
 
+    def _add_sample(self, sample: Sample) -> None:
+        mark = (sample.at, ANY_THREAD, Course.sample, sample)
+        self._marks.extend((*mark, None) if self._has_devices else mark)
+
     def _tick(self) -> None:
-        sample = self.safely(self._sampler.sample, self.thread) if self._works else None
+        sample = self.safely(self.stacks.sample, self.thread) if self._works else None
         if sample is not None:
-            mark = (sample.at, ANY_THREAD, Course.sample, sample)
-            self._marks.extend((*mark, None) if self._has_devices else mark)
+            self._add_sample(sample)
+        if not self.trains:
+            self.ticker.period = max(PERIOD, (monotonic() - self._began) / START_SAMPLES)
         if monotonic() > self.due + LATE:
             device = None if self._torch.version.hip else self._device
             elapsed = unreadable if device is None else device.driver.elapsed
@@ -421,9 +432,21 @@ class Recorder:
 
     def _add_profile(self, now: float) -> None:
         self._profile_due = now + max(PROFILE_PERIOD, PROFILE_GROWTH * (now - self._began))
-        for part in (self.conditions, self.compilations, self._sampler, self._course.loading,
-                     self._course.stacks):
+        course, stacks, waits = self._course, self.stacks, self.stacks.waits.copy()
+        for part in (self.conditions, self.compilations, course.loading):
             self.facts.update(part.facts())
+        self.facts.update(dict.fromkeys([key for key in self.facts.copy() if "." in key], "-"),
+                          **sites.facts_of(course.table, course.timeline.naming()))
+        if waits:
+            longest = sites.frame_text(max(waits, key=waits.__getitem__))
+            self.facts["gpu_waits"] = f"{sum(waits.values()):.3f} {longest}"
+        if stacks.formatting:
+            self.facts["traceback_seconds"] = f"{stacks.formatting:.3f}"
+        if course.waits_in_graphs:
+            self.facts["waits_in_graphs"] = 1
+
+    def _has_room(self, size: int) -> bool:
+        return self._output is not None and self._output.has_room(size)
 
     def _write(self, lines: str) -> None:
         if monotonic() >= self._profile_due:
@@ -440,8 +463,10 @@ class Recorder:
         # A pipeline may try its model before it begins, or a GPU is added.
         notes, self._head = head if head != self._head else "", head
         self.facts["views"] = self._course.steps.views
+        if self._course.timeline.ends_saved or "ends_saved" in self.facts:
+            self.facts["ends_saved"] = int(self._course.timeline.ends_saved)
         for key, value in self.facts.copy().items():
             if value != self._written.get(key):
                 self._written[key] = value
                 notes += f"F {key} {value}\n"
-        self._output.write(notes + lines)
+        self._output.write(notes + lines, is_whole=lines.startswith("X"))

@@ -1,19 +1,16 @@
-"""The names of the phases, and their lines for `parajoule measure`."""
+"""The lines for `parajoule measure` of phases that follow each other."""
 
 from __future__ import annotations
 
 from collections import defaultdict
 from typing import Iterator
 
+from .naming import EVALUATION, OTHER
+from .table import SAVE
+
 SHORT = 0.05  # seconds; half of the time between two readings of the meters
 TOGETHER = 0.25  # seconds of short spans that become one span of each phase
 PAUSE = 0.001  # seconds from which an evaluation or a checkpoint keeps its place between the steps
-OTHER = "other"  # is not written
-WAITING = "exposed_communication"
-INFERENCE = "inference"
-EVALUATION = "evaluation"
-COMPILATION = "compilation"
-REPLAY = "graph_replay"
 
 
 class Spans:
@@ -37,28 +34,28 @@ class Spans:
 
 
 class PhaseLines:
-    """Appends `P <begin> <end> <phase>` to `lines`, once it `is_writing`."""
+    """Makes the lines `P <begin> <end> <phase>`. The time between steps usually gets none."""
 
-    def __init__(self, begin: float, lines: list[str]) -> None:
-        self.is_writing = False
-        self.short = Spans(begin)  # that are not written yet
-        self._lines = lines
+    def __init__(self, begin: float) -> None:
+        self._short = Spans(begin)  # that are not written yet
+        self._lines: list[str] = []
 
-    def add(self, phase: str, begin: float, end: float) -> None:
-        """The span follows the short ones."""
-        if end - begin < (PAUSE if phase in (EVALUATION, "checkpoint") else SHORT):
-            self.short.times[phase] += end - begin
-        else:
-            self.end_short(end)
-            self._add_line(phase, begin, end)
-
-    def end_short(self, next_begin: float) -> None:
-        begin = self.short.begin
-        for phase, end in self.short:
-            self._add_line(phase, begin, end)
-            begin = end
-        self.short = Spans(next_begin)
-
-    def _add_line(self, phase: str, begin: float, end: float) -> None:
-        if self.is_writing and phase != OTHER:
+    def add(self, phase: str, begin: float, end: float, needs_line: bool) -> None:
+        if end - begin < (PAUSE if phase in (EVALUATION, SAVE) else SHORT):
+            self._short.times[phase] += end - begin
+            return
+        self._end_short(end)
+        if phase != OTHER or needs_line:
             self._lines.append(f"P {begin:.6f} {end:.6f} {phase}\n")
+
+    def text(self) -> str:
+        self._end_short(0.0)
+        return "".join(self._lines)
+
+    def _end_short(self, next_begin: float) -> None:
+        begin = self._short.begin
+        for phase, end in self._short:
+            if phase != OTHER:
+                self._lines.append(f"P {begin:.6f} {end:.6f} {phase}\n")
+            begin = end
+        self._short = Spans(next_begin)

@@ -11,6 +11,8 @@ from __future__ import annotations
 from collections import deque
 from typing import Any
 
+from .table import CALL, Mark
+
 NO_INPUT = "samples are unknown: in some step, neither a model's input nor a DataLoader shows them"
 SEVERAL_CALLS = "samples are unknown: the model is called several times for one backward pass"
 NO_FIT = "samples are unknown: the model's input does not fit the DataLoader's batches"
@@ -22,14 +24,15 @@ MAY_REPEAT = ("samples are those of the DataLoader: a batch leads to several bac
 PACKED = "samples are unknown: the model gets one vector of packed tokens"
 INTEGERS = ("samples are unknown: the model gets a vector of integers (if these are tokens, give "
             "--tokens-per-step)")
+_NOWHERE = Mark(CALL, ())
 
 
 class Pass:
     """One way through a data loader. Whether it trains shows with its first backward pass."""
 
     __slots__ = ("ahead", "backward", "batches", "dataset", "early", "first_load", "gradients",
-                 "has_last_batch", "idle", "is_persistent", "is_read_ahead", "over", "ready", "start",
-                 "starts_workers", "trains", "workers")
+                 "has_inferred", "idle", "is_persistent", "marks", "over", "ready",
+                 "serves_module", "start", "starts_workers", "trains", "workers")
 
     def __init__(self, gradients: bool = True, workers: int | None = None,
                  is_persistent: bool = False) -> None:
@@ -42,10 +45,11 @@ class Pass:
         self.start = 0.0  # seconds that were waited for the workers to start and to end
         self.early = 0  # batches before the first backward pass, until the first step
         self.backward = 0  # passes of the first step
+        self.serves_module = False  # A module reads it, as an augmenter does its noise.
         self.trains = False
         self.over = False
-        self.is_read_ahead = False  # No model was called between its first two batches.
-        self.has_last_batch = False  # An evaluation that reads ahead has yet to work on it.
+        self.has_inferred = False  # A model was called without gradients between two batches.
+        self.marks: set[Mark] = set()  # at which it was read before it trained
         self.idle = False  # It trains, but steps skip it until its next batch.
         self.ahead = 0  # batches that are taken before they are needed
         self.batches: deque[int] = deque()  # their samples, until a step has used them
@@ -59,6 +63,8 @@ class Pass:
         """`in_flight`: the microbatches that have passed forward, which are not ahead."""
         if not self.trains:
             self.trains = True
+            for mark in self.marks:
+                mark.is_trained = True
             self.early = max(0, len(self.batches) - in_flight + 1)
             self.ahead = int(self.early > 1)
 
@@ -82,10 +88,11 @@ class Pass:
 class Input:
     """What a model was called with. A size is 0 if it is not known."""
 
-    __slots__ = ("is_empty", "model", "packed", "rows", "texts", "tokens")
+    __slots__ = ("is_empty", "mark", "model", "packed", "rows", "texts", "tokens")
 
-    def __init__(self, model: int, rows: int, tokens: int, packed: bool = False) -> None:
-        self.model, self.rows, self.tokens = model, rows, tokens
+    def __init__(self, model: int, rows: int, tokens: int, packed: bool = False,
+                 mark: Mark = _NOWHERE) -> None:
+        self.model, self.rows, self.tokens, self.mark = model, rows, tokens, mark
         self.packed = packed  # several samples may lie in one row
         self.is_empty = False  # It is known to have no rows.
         self.texts = 1  # that a row stands for, such as a query and its passage
@@ -93,25 +100,42 @@ class Input:
 
 def summed(passes: list[list[Input]]) -> list[list[Input]]:
     """Adds up the passes of each model, for a program that goes on for days without an update."""
-    sums: dict[tuple[int, ...], list[Input]] = {}
+    sums: dict[tuple[Any, ...], list[Input]] = {}
     for calls in passes:
-        totals = sums.setdefault(tuple(each.model for each in calls),
-                                 [Input(each.model, 0, 0, each.packed) for each in calls])
+        totals = sums.setdefault(tuple((each.model, each.mark) for each in calls),
+                                 [Input(each.model, 0, 0, each.packed, each.mark) for each in calls])
         for total, each in zip(totals, calls):
             total.rows += each.rows
             total.tokens += each.tokens
     return [*sums.values()]
 
 
+def calls_of_pass(calls: list[Input]) -> list[Input]:
+    """Returns what `Step.passes` keeps of the calls before a backward pass. Those that got no
+    gradient are left out, apart from one that has made the batch, as a GAN's generator does."""
+    trained = [each for each in calls if each.mark.is_trained] or [
+        each for each in calls if each.mark.is_differentiated] or calls
+    place = calls.index(trained[0])
+    before = calls[place - 1]
+    if place and before.rows == trained[0].rows and before.model != trained[0].model:
+        return [before]
+    *earlier, last = [each for each in trained if each.model == trained[0].model]
+    if not earlier:
+        return [last]
+    return [Input(last.model, sum(each.rows for each in earlier),
+                  sum(each.tokens for each in earlier), mark=last.mark), last]
+
+
 class Step:
     """What is known of a step when it ends."""
 
-    __slots__ = ("batches", "end", "loaded", "passes", "waited")
+    __slots__ = ("batches", "end", "loaded", "most_loaded", "passes", "waited")
 
     def __init__(self, end: float, waited: float, loaded: int, passes: list[list[Input]]) -> None:
         self.end = end
         self.waited = waited  # seconds, for other ranks
         self.loaded = loaded  # samples, by the loaders of the training thread
+        self.most_loaded = 0  # of these, by one loader
         self.batches = 0  # that held them; 0: not known
         # For each backward pass, the last call of the first model. If that model was called several
         # times, one input with the sums of the earlier calls precedes it.
@@ -195,6 +219,8 @@ class Steps:
         if not rows:
             why = NO_INPUT if not packed else PACKED if tokens else INTEGERS
             return self._by_loader(step, why), tokens
+        if step.most_loaded and rows % step.loaded and not rows % step.most_loaded:
+            step.loaded = step.most_loaded  # The others load something else, such as noise.
         if step.loaded and step.loaded in (rows, every):
             self._agreement += 1
             return step.loaded, tokens

@@ -21,6 +21,7 @@ class Ticker:
     it."""
 
     def __init__(self, tick: Callable[[], None]) -> None:
+        self.period = PERIOD
         self._tick = tick
         self._running: Any = None  # a lock that is held for as long as the thread is to run
 
@@ -51,7 +52,7 @@ class Ticker:
         # Signals have to interrupt the program's own threads.
         signal.pthread_sigmask(signal.SIG_BLOCK, signal.Signals)
         offset = 0.0
-        while not running.acquire(timeout=PERIOD * (0.5 + offset)):
+        while not running.acquire(timeout=self.period * (0.5 + offset)):
             offset = (offset + GOLDEN_RATIO) % 1
             self._tick()
 

@@ -46,13 +46,9 @@ class Updates:
         if step.passes and self._earlier and optimizer not in self._earlier:
             self._apart[optimizer] = [last, step]
         self._step = Step(step.end, last.waited + step.waited, last.loaded, last.passes)
+        self._step.most_loaded = last.most_loaded
         self._updated.add(optimizer)
         return False
-
-    def is_next(self, optimizer: int) -> bool:
-        """Whether this optimizer directly follows another one's update."""
-        return bool(self._updated) and not (
-            optimizer in self._updated or self.batches or self.went_on)
 
     def add_alone(self, step: Step) -> None:
         assert self.alone is not None
@@ -60,11 +56,12 @@ class Updates:
         if len(self.alone) >= ACCUMULATED or not self._expects_optimizer:
             self._write_alone()
 
-    def include_alone(self, step: Step) -> None:
-        """The first update shows that the passes before it were accumulated."""
-        if self.alone is not None:
-            step.include(self.alone)
-            self.alone = None
+    def include_alone(self, step: Step) -> bool:
+        """The first update shows that the passes before it were accumulated. Returns whether."""
+        alone, self.alone = self.alone, None
+        if alone:
+            step.include(alone)
+        return bool(alone)
 
     def unwritten(self) -> Step | None:
         return self._step if self._published is None else None

@@ -21,7 +21,8 @@ Finding costing(const Training& training, const Cost& cost, Finding finding);  /
 
 inline std::string percent_text(double share) { return fmt::format("{:.0f} %", 100 * share); }
 
-// diagnose_program.cpp and diagnose_loader.cpp have the rest. It needs `Training::conditions`.
+// diagnose_program.cpp, diagnose_lines.cpp and diagnose_loader.cpp have the rest. It needs
+// `Training::conditions`.
 
 inline const Conditions& conditions_of(const Run& run) { return *run.training->conditions; }
 
@@ -32,11 +33,16 @@ Cost at_idle_power(const Run& run, Cost cost);
 /// Returns the findings that follow from a program's settings and memory.
 std::vector<Finding> program_findings(const Run& run);
 
+/// Returns those about single lines, apart from that of `name_costliest_line`.
+std::vector<Finding> further_line_findings(const Run& run);
+
 /// These make a finding about a phase more exact.
 void explain_data_wait(const Run& run, Finding& finding);
 void explain_evaluation(const Run& run, Finding& finding);
 void explain_network(const Run& run, Finding& finding);
 void name_costliest_line(const Run& run, Finding& finding);
+/// Returns false, and leaves the finding as it is, if a DataLoader gives the batches.
+bool explain_own_loader(const Run& run, Finding& finding);
 /// Returns false, and leaves the finding as it is, unless restarts are most of the evaluations.
 bool explain_evaluation_by_restarts(const Run& run, Finding& finding);
 

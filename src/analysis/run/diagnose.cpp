@@ -8,6 +8,7 @@
 #include <functional>
 #include <map>
 #include <set>
+#include <tuple>
 
 #include <fmt/format.h>
 
@@ -481,7 +482,7 @@ std::vector<Finding> diagnose(const Run& run, double least) {
     const Cost saving = finding.assumed_share
                             ? run.training->whole.sum(is_in_loop) * *finding.assumed_share
                             : finding.saving.value_or(Cost{});
-    return std::pair(saving.energy(label).value, saving.time.count());
+    return std::tuple(!finding.comes_once, saving.energy(label).value, saving.time.count());
   });
   return findings;
 }

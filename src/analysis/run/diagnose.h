@@ -28,6 +28,11 @@ struct Finding {
   bool is_of_job = false;  ///< It covers all attempts in `Run::job`, and its saving has wall time.
   /// A finding without a saving is ranked as if it took this share of the loop.
   std::optional<double> assumed_share = {};
+  bool comes_once =
+      false;  ///< Its share shrinks in a longer job, so it is ranked after the others.
+
+  /// Whether it only tells where time goes, without evidence that the time is wasted.
+  bool is_fact() const { return remedy.empty(); }
 };
 
 /// Returns the part of `diagnose` that is about start-ups, stalls and lost work.
@@ -39,5 +44,11 @@ std::vector<Finding> diagnose(const Run& run, double least = least_share);
 
 /// Returns the topics in which `diagnose` could have found something in a PyTorch program.
 std::string examined_text(const Run& run);
+/// Returns the share of a program's loop in which no waste could be seen: "93 % in the passes".
+std::string unjudged_text(const Run& run);
+/// Returns the costliest classes of layers in a program's forward pass, with their shares.
+std::string modules_text(const Run& run);
+/// Returns the costliest lines of a program's start, with their times.
+std::string start_lines_text(const Run& run);
 
 }  // namespace parajoule::run

@@ -27,14 +27,17 @@ std::optional<Finding> check_start_ups(const Run& run) {
                        !store::may_be_running(run.standing);
   const auto count = std::ssize(job.attempts);
   if (job.sum(&Attempt::steps) == 0 || (count < 2 && !is_long)) return {};
+  const std::string lines = start_lines_text(run);
   return Finding{.cause = "start_up",
                  .title = count > 1 ? "start-up of " + count_of(count, "attempt") : "start-up",
-                 .evidence = fmt::format("{} took {} until all ranks trained",
+                 .evidence = fmt::format("{} took {} until all ranks trained{}",
                                          count > 1 ? "an average attempt" : "the job",
-                                         terminal::spoken(cost.time / double(count))),
+                                         terminal::spoken(cost.time / double(count)),
+                                         lines.empty() ? "" : ": " + lines),
                  .remedy = count > 1 ? "restart less often, and keep prepared data and caches"
                                      : "prepare data and weights before the job gets its devices",
-                 .saving = cost};
+                 .saving = cost,
+                 .comes_once = count == 1};
 }
 
 /// A last attempt without any checkpoint is left out, because it may be a trial.

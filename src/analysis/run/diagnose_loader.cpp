@@ -35,22 +35,23 @@ std::optional<MoreWorkers> more_workers(const Training& training) {
 
 /// Sets the remedy and the saving for a loader whose batches come too slowly.
 void explain_starving(const Run& run, Finding& finding) {
-  constexpr Seconds handover{0.001};         // of a batch from a worker
-  constexpr Seconds crowded_handover{0.01};  // from one that has to wait for a core
+  constexpr Seconds handover{0.001};  // of a batch from a worker
+  constexpr Seconds worker_start{0.1};
   constexpr Seconds shortest_metered_wait{0.5};
   const Training& training = *run.training;
   const Conditions::Loader& loader = *conditions_of(run).loader;
   const Seconds wait = training.whole[Activity::data_wait].time /
                        (double(training.ranks.size()) * std::max(1.0, loader.batches));
-  const auto workers = wait < handover ? std::nullopt : more_workers(training);
+  // A worker would cost more than it hides.
+  const bool is_quick = wait < handover || (loader.workers == 0 && loader.epochs > 0 &&
+                                            wait * loader.batches < worker_start * loader.epochs);
+  const auto workers = is_quick ? std::nullopt : more_workers(training);
   if (workers)
     finding.remedy =
         remedy_for(loader.is_persistent ? "too few persistent workers" : "too few workers", run,
                    fmt::to_string(workers->count));
-  else if (wait < handover)
+  else if (is_quick)
     finding.remedy = remedy_for("quick batches", run);
-  else if (loader.workers > 0 && wait < crowded_handover)
-    finding.remedy = remedy_for("workers without free cores", run);
   else
     finding.remedy = remedy_for("loader without free cores", run);
   if (workers && workers->hidden_share < 1) {
@@ -82,7 +83,7 @@ bool blame_restarts(const Training& training, const Conditions::Restarts& restar
 
 void explain_data_wait(const Run& run, Finding& finding) {
   const auto& loader = conditions_of(run).loader;
-  if (!loader) return;
+  if (explain_own_loader(run, finding) || !loader) return;
   if (blame_restarts(*run.training, loader->restarts, {Activity::data_wait, Activity::wait_data},
                      finding)) {
     finding.title += " for restarting workers";

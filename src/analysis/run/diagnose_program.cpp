@@ -1,4 +1,4 @@
-// The findings from what `measure --torch` has seen of a program's lines, settings and memory.
+// The findings from what `measure --torch` has seen of a program's settings and memory.
 
 #include <algorithm>
 #include <cmath>
@@ -26,95 +26,6 @@ std::string bytes_text(double bytes) {
   if (bytes >= gibibyte) return terminal::to_digits(bytes / gibibyte, 3) + " GiB";
   if (bytes >= mebibyte) return terminal::to_digits(bytes / mebibyte, 3) + " MiB";
   return terminal::to_digits(bytes / 1024, 3) + " KiB";
-}
-
-// Lines.
-
-bool has_any(const std::string& text, std::initializer_list<std::string_view> parts) {
-  return std::ranges::any_of(parts, [&](auto part) { return text.find(part) != text.npos; });
-}
-
-/// Whether a name such as `log_histograms` has one of the words.
-bool has_word(const std::string& name, std::initializer_list<std::string_view> words) {
-  return std::ranges::any_of(
-      words, [&](auto word) { return has_any('_' + name + '_', {fmt::format("_{}_", word)}); });
-}
-
-bool calls_library(const CallSite& site, std::initializer_list<std::string_view> folders) {
-  const Frame& last = site.below.empty() ? site.caller : site.below.back();
-  return !last.is_users() &&
-         std::ranges::any_of(folders, [&](auto folder) { return last.file.starts_with(folder); });
-}
-
-bool is_logging(const CallSite& site) {
-  if (has_any(site.callee, {"log_prob", "log_softmax", "log_likelihood"})) return false;
-  return has_word(site.callee, {"log", "logging", "plot", "print", "report", "visualize"}) ||
-         calls_library(site, {"torch/utils/tensorboard", "tensorboard", "wandb/", "mlflow/",
-                              "matplotlib/", "logging/", "tqdm/"});
-}
-
-/// Every training needs these calls, though they lie between its steps. A notebook waits for its
-/// user in selectors.py.
-bool is_needed(const CallSite& site) {
-  return site.caller.file == "selectors.py" || site.callee == "zero_grad" ||
-         (site.below.size() < 2 && calls_library(site, {"torch/optim/", "torch/amp/"})) ||
-         calls_library(site, {"gym/", "gymnasium/", "envpool/", "dm_control/", "pettingzoo/"});
-}
-
-bool waits_for_gpu(const CallSite& site, const Conditions& conditions) {
-  return conditions.on_gpus && conditions.gpu_wait == site.innermost_line().value_or(site.caller);
-}
-
-std::string remedy_for_line(const CallSite& site, const Run& run) {
-  if (site.callee.empty() && waits_for_gpu(site, conditions_of(run)))
-    return remedy_for("waiting line", run);
-  if (is_logging(site)) return remedy_for("logging line", run, site.callee);
-  if (has_word(site.callee, {"batch", "load", "read", "fetch"}) &&
-      !conditions_of(run).has_environments)
-    return remedy_for("loading line", run, site.callee);
-  return remedy_for("line", run, site.callee.empty() ? "this line" : site.callee);
-}
-
-std::string evidence_for_line(const CallSite& site, const Training& training) {
-  const double steps = double(training.steps) * double(training.ranks.size());
-  std::string text =
-      fmt::format("it took {} per step", terminal::step_time(site.cost.time / steps));
-  if (const auto innermost = site.innermost_line()) text += ", mostly at " + innermost->place();
-  if (waits_for_gpu(site, *training.conditions))
-    return text + ", waiting for kernels that were launched since the last pass or update";
-  return text + (training.conditions->on_gpus ? "; no pass ran on the GPU meanwhile" : "");
-}
-
-/// Returns the lines that a training could do without; the longest comes first.
-std::vector<CallSite> avoidable_lines(const Training& training) {
-  std::vector<CallSite> sites = call_sites(training.stacks);
-  std::erase_if(sites, [](const CallSite& site) {
-    if (site.activity == Activity::between_steps) return is_needed(site);
-    return site.activity != Activity::update || !is_logging(site);
-  });
-  return sites;
-}
-
-/// Returns the first three places, if they take so much time together.
-std::optional<std::string> places_with(const std::vector<CallSite>& lines, Seconds time) {
-  std::vector<std::string> places;
-  for (const CallSite& line : lines) {
-    if (std::ranges::count(places, line.caller.place()) == 0) {
-      if (places.size() == 3) continue;
-      places.push_back(line.caller.place());
-    }
-    time -= line.cost.time;
-  }
-  if (places.empty() || time > Seconds(0)) return {};
-  return fmt::to_string(fmt::join(places, ", "));
-}
-
-Finding line_finding(const Run& run, const CallSite& site, const Cost& saving) {
-  return costing(*run.training, saving,
-                 {.cause = "between_steps",
-                  .title = "time at " + site.name(),
-                  .evidence = evidence_for_line(site, *run.training),
-                  .remedy = remedy_for_line(site, run)});
 }
 
 // Settings.
@@ -162,6 +73,28 @@ std::optional<Finding> check_recompilation(const Run& run) {
         remedy_for(found->are_shapes ? "changing shapes" : "changing values", run, found->argument);
   }
   return costing(*run.training, saving, finding);
+}
+
+/// Activation checkpointing buys memory, so it can go only where that is plentiful.
+std::optional<Finding> check_recomputation(const Run& run) {
+  const Conditions& conditions = conditions_of(run);
+  if (conditions.recomputation_share <= 0 || run.training->loop() < shortest_loop) return {};
+  const std::vector<double>& host = conditions.host_memory.bytes;
+  const double used =
+      conditions.on_gpus ? conditions.gpu_peak_bytes : (host.empty() ? 0 : host.back());
+  const double unused =
+      conditions.on_gpus ? conditions.gpu_bytes - used : conditions.host_free_bytes;
+  Finding finding{.cause = "recomputation",
+                  .title = "recomputation",
+                  .evidence = fmt::format("{} of the backward passes computed activations again",
+                                          percent_text(conditions.recomputation_share))};
+  if (used > 0 && unused >= 0)
+    finding.evidence +=
+        fmt::format("; the {} had {} in use and {} free", conditions.on_gpus ? "GPU" : "host",
+                    bytes_text(used), bytes_text(unused));
+  if (used > 0 && unused > used / 2) finding.remedy = remedy_for("recomputation", run);
+  return costing(*run.training,
+                 run.training->whole[Activity::backward] * conditions.recomputation_share, finding);
 }
 
 std::optional<Finding> check_anomaly_detection(const Run& run) {
@@ -226,9 +159,8 @@ std::optional<Finding> check_idle_passes(const Run& run) {
   const Conditions& conditions = conditions_of(run);
   const auto busy = gpu_utilisation(run);
   if (!conditions.on_gpus || !busy || conditions.anomaly_share > 0) return {};
-  Cost passes;
-  for (const Activity activity : {Activity::forward, Activity::backward, Activity::update})
-    passes += training.whole[activity];
+  Cost passes = training.whole[Activity::forward] + training.whole[Activity::backward];
+  if (!conditions.updates_on_host) passes += training.whole[Activity::update];
   const double share_of_passes = passes.time / time_in_loop(training);
   const double idle = share_of_passes - *busy;
   const bool has_waiting_line = conditions.gpu_wait && conditions.gpu_wait_share >= least_waiting;
@@ -359,16 +291,12 @@ Cost at_idle_power(const Run& run, Cost cost) {
 }
 
 std::vector<Finding> program_findings(const Run& run) {
-  std::vector<Finding> findings;
-  for (const auto check : {check_padding, check_recompilation, check_anomaly_detection,
-                           check_threads, check_idle_passes, check_small_batches_on_cpus,
-                           check_float32, check_full_memory, check_growing_memory})
+  std::vector<Finding> findings = further_line_findings(run);
+  for (const auto check :
+       {check_padding, check_recompilation, check_recomputation, check_anomaly_detection,
+        check_threads, check_idle_passes, check_small_batches_on_cpus, check_float32,
+        check_full_memory, check_growing_memory})
     if (auto finding = check(run)) findings.push_back(*std::move(finding));
-  // `name_costliest_line` has the first line.
-  const std::vector<CallSite> lines = avoidable_lines(*run.training);
-  for (std::size_t i = 1; i < lines.size() && run.training->loop() >= shortest_loop; ++i)
-    if (lines[i].cost.time > least_share * time_in_loop(*run.training))
-      findings.push_back(line_finding(run, lines[i], lines[i].cost));
   return findings;
 }
 
@@ -379,7 +307,7 @@ std::string examined_text(const Run& run) {
   const std::pair<bool, std::string_view> topics[] = {
       {has_time && conditions.loader, "loading"},
       {has_time, "pauses, logging"},
-      {has_time && run.training->ranks.size() > 1, "waits"},
+      {has_time && run.training->ranks.size() > 1 && !conditions.waits_in_graphs, "waits"},
       {conditions.padding.has_value(), "padding"},
       {conditions.recompilation.has_value(), "recompilation"},
       {true, "anomaly detection"},
@@ -393,17 +321,36 @@ std::string examined_text(const Run& run) {
   return fmt::to_string(fmt::join(names, ", "));
 }
 
-void explain_evaluation(const Run& run, Finding& finding) {
-  if (explain_evaluation_by_restarts(run, finding)) return;
+std::string unjudged_text(const Run& run) {
+  if (!run.training || !run.training->conditions || run.training->loop() <= Seconds(0)) return {};
   const Training& training = *run.training;
-  const std::vector<CallSite> sites = call_sites(training.stacks);
-  const auto site = std::ranges::find(sites, Activity::evaluation, &CallSite::activity);
-  if (site == sites.end() || 2 * site->cost.time < training.whole[Activity::evaluation].time ||
-      site->below.empty() || !site->below.front().is_users() || site->callee == "forward")
-    return;
-  finding.evidence += ", mostly at " + site->name();
-  if (finding.remedy == remedy_for("evaluation", run))
-    finding.remedy = remedy_for("evaluating function", run, site->callee);
+  const auto part = [&](Seconds time, std::string_view what) {
+    const double share = time / time_in_loop(training);
+    return share >= 0.005 ? fmt::format("{} {}", percent_text(share), what) : "";
+  };
+  const Seconds graphs = training.whole[Activity::graph_replay].time;
+  const Seconds inference = training.whole[Activity::inference].time;
+  const Seconds recomputed =
+      training.whole[Activity::backward].time * conditions_of(run).recomputation_share;
+  std::vector<std::string> parts = {
+      part(graphs, conditions_of(run).waits_in_graphs ? "in CUDA graphs, with their waits"
+                                                      : "in CUDA graphs"),
+      part(training.whole.sum(is_compute).time - graphs - inference - recomputed,
+           "in passes and updates"),
+      part(inference, "in inference")};
+  std::erase(parts, "");
+  return fmt::to_string(fmt::join(parts, "; "));
+}
+
+std::string modules_text(const Run& run) {
+  constexpr std::size_t most_modules = 3;
+  if (!run.training || !run.training->conditions) return {};
+  std::vector<std::string> modules;
+  for (const auto& [name, share, has_gradients] : conditions_of(run).modules)
+    if (modules.size() < most_modules && share >= 0.01)
+      modules.push_back(fmt::format("{} {}{}", name, percent_text(share),
+                                    has_gradients ? "" : " (without gradients)"));
+  return fmt::to_string(fmt::join(modules, ", "));
 }
 
 void explain_network(const Run& run, Finding& finding) {
@@ -422,35 +369,6 @@ void explain_network(const Run& run, Finding& finding) {
   if (run.training->slow_ranks.empty())
     saving += run.training->whole[Activity::wait_slow_rank] * (1 - std::sqrt(1 - needless));
   finding = costing(*run.training, saving, finding);
-}
-
-void name_costliest_line(const Run& run, Finding& finding) {
-  const Training& training = *run.training;
-  const Seconds between = training.whole[Activity::between_steps].time;
-  Seconds needed{0};
-  for (const CallSite& site : call_sites(training.stacks))
-    if (site.activity == Activity::between_steps && is_needed(site)) needed += site.cost.time;
-  const std::vector<CallSite> lines = avoidable_lines(training);
-  // The line has its part in the other ranks' waiting, and in what the warm-up leaves.
-  const auto part_of_finding = [&](Seconds time) {
-    return between > Seconds(0) && finding.saving ? *finding.saving * (time / between) : Cost();
-  };
-  if (lines.empty() || (lines[0].cost.time <= least_share * time_in_loop(training) &&
-                        2 * lines[0].cost.time < between - needed)) {
-    if (finding.saving) finding = costing(training, part_of_finding(between - needed), finding);
-    if (const auto places = places_with(lines, (between - needed) / 2))
-      finding.remedy = remedy_for("several lines", run, *places);
-    return;
-  }
-  const bool is_between = lines[0].activity == Activity::between_steps;
-  Finding of_line =
-      line_finding(run, lines[0], is_between ? part_of_finding(lines[0].cost.time) : lines[0].cost);
-  if (is_between && !finding.ranks.empty()) {
-    of_line.ranks = finding.ranks;
-    of_line.evidence = fmt::format("on average over the ranks, {}; on {}, {}", of_line.evidence,
-                                   numbered("rank", finding.ranks), finding.evidence);
-  }
-  finding = std::move(of_line);
 }
 
 }  // namespace parajoule::run

@@ -24,7 +24,7 @@ Seconds last_moment_of(const ProcessSums& sums) {
 }
 
 void add_start_up_and_unsaved_work(std::span<const ProcessSums* const> ranks, const Run& run,
-                                   Attempt& attempt) {
+                                   bool ends_saved, Attempt& attempt) {
   Seconds begun = attempt.span.begin, last = begun;
   for (const ProcessSums* sums : ranks) {
     begun = std::max(begun, first_moment_of(*sums));
@@ -38,7 +38,8 @@ void add_start_up_and_unsaved_work(std::span<const ProcessSums* const> ranks, co
     return;
   const ProcessSums& saver =
       *std::ranges::max(ranks, {}, [](const auto* sums) { return sums->last_checkpoint.at; });
-  attempt.has_checkpoint = saver.last_checkpoint.at > Seconds(0);
+  attempt.has_checkpoint = ends_saved || saver.last_checkpoint.at > Seconds(0);
+  if (ends_saved) return;
   attempt.unsaved_steps = std::max<std::int64_t>(0, attempt.steps - saver.saved_steps);
   if (attempt.unsaved_steps > 0)
     attempt.unsaved = run.cost_within({std::max(begun, saver.last_checkpoint.at), last});
@@ -71,7 +72,9 @@ Attempt analyse_attempt(RecordRows& rows, Run& run, store::Standing standing) {
     attempt.processes.push_back(rank.process);
     ranks.push_back(&rows.of(rank).sums);
   }
-  add_start_up_and_unsaved_work(ranks, run, attempt);
+  const bool ends_saved = std::ranges::any_of(
+      rows.program, [](const auto& rank) { return rank.fact("ends_saved") == "1"; });
+  add_start_up_and_unsaved_work(ranks, run, ends_saved, attempt);
   return attempt;
 }
 

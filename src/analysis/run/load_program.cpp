@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <cmath>
+#include <functional>
+#include <map>
 #include <sstream>
 
 #include "analysis/run/loading.h"
@@ -53,20 +55,59 @@ std::optional<SampledStack> stack_in(std::string_view text) {
   return stack;
 }
 
+/// Adds what `<phase> <frame> <runs> <evidence>` says to the stacks that begin at that frame.
+void describe_site(std::string_view text, double steps, std::span<SampledStack> stacks) {
+  constexpr std::pair<std::string_view, Evidence> names[] = {
+      {"monitors", Evidence::monitors},
+      {"unproven", Evidence::unproven},
+      {"feeds", Evidence::feeds},
+      {"own_loader", Evidence::own_loader},
+      {"preprocesses", Evidence::preprocesses}};
+  const std::vector<std::string> words = words_of(text);
+  if (words.size() != 4) return;
+  const Activity activity = activity_of(words[0]);
+  const std::optional<Frame> frame = frame_in(words[1]);
+  for (SampledStack& stack : stacks) {
+    if (stack.activity != activity || stack.frames.front() != frame) continue;
+    stack.runs_per_step = amount_in(words[2]).value_or(0) / steps;
+    for (const auto& [name, evidence] : names)
+      if (name == words[3]) stack.evidence = evidence;
+  }
+}
+
 /// A stack gets the mean power of its phase. The samples may not exceed that phase's time.
 void add_stacks(const TrainingRank& told, const Rank& rank, std::vector<SampledStack>& stacks) {
   const std::size_t first = stacks.size();
-  Attribution sampled;
+  Attribution sampled, phases = rank.whole;
+  phases[Activity::wait_unknown] = rank.whole.sum(is_waiting);
   for (const auto& [key, value] : told.facts)
     if (auto stack = key.starts_with("stack.") ? stack_in(value) : std::nullopt;
-        stack && rank.whole.has(stack->activity)) {
+        stack && phases.has(stack->activity)) {
       sampled[stack->activity] += stack->cost;
       stacks.push_back(*std::move(stack));
     }
-  for (SampledStack& stack : std::span(stacks).subspan(first)) {
-    const Cost& phase = rank.whole[stack.activity];
+  const std::span own = std::span(stacks).subspan(first);
+  for (SampledStack& stack : own) {
+    const Cost& phase = phases[stack.activity];
     stack.cost = phase * (stack.cost.time / std::max(phase.time, sampled[stack.activity].time));
   }
+  for (const auto& [key, value] : told.facts)
+    if (key.starts_with("site.")) describe_site(value, std::max(1.0, double(rank.steps)), own);
+}
+
+/// Reads `<seconds> <class> [without_gradients]`. `loop` has the seconds of all ranks.
+std::vector<ModuleShare> modules_of(Ranks ranks, double loop) {
+  std::map<std::pair<std::string, bool>, double> seconds;
+  for (const TrainingRank& rank : ranks)
+    for (const auto& [key, value] : rank.facts)
+      if (const auto words = words_of(key.starts_with("module.") ? value : ""); words.size() > 1)
+        seconds[{lines::decoded(words[1]), words.size() == 2}] += amount_in(words[0]).value_or(0);
+  std::vector<ModuleShare> modules;
+  for (const auto& [module, time] : seconds)
+    if (time > 0 && loop > 0)
+      modules.push_back({module.first, std::min(1.0, time / loop), module.second});
+  std::ranges::stable_sort(modules, std::greater(), &ModuleShare::share);
+  return modules;
 }
 
 std::string_view first_fact(Ranks ranks, std::string_view key) {
@@ -111,6 +152,7 @@ std::optional<Conditions::Loader> loader_of(Ranks ranks, const Training& trainin
       .is_persistent = first_fact(ranks, "loader_is_persistent") == "1",
       .batches = sum_of(ranks, "loader_batches") / double(ranks.size()),
       .samples = sum_of(ranks, "loader_samples") / double(ranks.size()),
+      .epochs = sum_of(ranks, "loader_epochs") / double(ranks.size()),
       .restarts = restarts_of(ranks, "loader", training.whole[Activity::data_wait])};
 }
 
@@ -150,6 +192,7 @@ void add_memory(Ranks ranks, Conditions& conditions) {
       ranks, {}, [](const TrainingRank& each) { return number_of(each, "gpu_peak_bytes"); });
   conditions.gpu_peak_bytes = number_of(fullest, "gpu_peak_bytes").value_or(0);
   conditions.gpu_bytes = number_of(fullest, "gpu_bytes").value_or(0);
+  conditions.host_free_bytes = number_of(fullest, "host_free_bytes").value_or(0);
   conditions.allocation_retries = number_of(fullest, "allocation_retries").value_or(0);
 }
 
@@ -158,6 +201,8 @@ Conditions conditions_of(Ranks ranks, const Training& training) {
   const std::vector<std::string> waits = words_of(first_fact(ranks, "gpu_waits"));
   Conditions conditions{
       .on_gpus = first_fact(ranks, "device") == "gpu",
+      .updates_on_host = first_fact(ranks, "update_device") == "cpu",
+      .waits_in_graphs = !first_fact(ranks, "waits_in_graphs").empty(),
       .has_environments = !first_fact(ranks, "environments").empty(),
       .threads = double(count_in(first_fact(ranks, "threads"))),
       .cores = amount_in(first_fact(ranks, "cores"), 1e6).value_or(0),
@@ -165,6 +210,9 @@ Conditions conditions_of(Ranks ranks, const Training& training) {
       .loader = loader_of(ranks, training),
       .evaluation_restarts = restarts_of(ranks, "evaluation", training.whole[Activity::evaluation]),
       .recompilation = recompilation_of(ranks, training),
+      .modules = modules_of(ranks, loop),
+      .recomputation_share = share_of(sum_of(ranks, "recomputation_seconds"),
+                                      training.whole[Activity::backward].time.count()),
       .anomaly_share = share_of(sum_of(ranks, "anomaly_passes"), passes),
       .traceback_share = share_of(sum_of(ranks, "traceback_seconds"), loop),
       .needless_all_reduces = mean_share(ranks, "needless_all_reduces").value_or(0),

@@ -19,10 +19,15 @@ std::string Frame::place() const {
 }
 
 void merge_stacks(std::vector<SampledStack>& stacks) {
-  std::map<std::pair<Activity, std::vector<Frame>>, Cost> costs;
-  for (SampledStack& stack : stacks) costs[{stack.activity, std::move(stack.frames)}] += stack.cost;
+  std::map<std::pair<Activity, std::vector<Frame>>, SampledStack> sums;
+  for (const SampledStack& stack : stacks)
+    if (const auto [sum, is_new] = sums.try_emplace({stack.activity, stack.frames}, stack);
+        !is_new) {
+      sum->second.cost += stack.cost;
+      sum->second.runs_per_step = std::max(sum->second.runs_per_step, stack.runs_per_step);
+    }
   stacks.clear();
-  for (const auto& [key, cost] : costs) stacks.push_back({key.first, key.second, cost});
+  for (auto& [key, sum] : sums) stacks.push_back(std::move(sum));
   std::ranges::stable_sort(stacks, std::greater(),
                            [](const SampledStack& stack) { return stack.cost.time; });
 }
@@ -32,6 +37,17 @@ std::string CallSite::name() const {
   return callee.empty() ? caller.place() : caller.place() + " " + callee;
 }
 
+std::string CallSite::frequency() const {
+  if (runs_per_step <= 0) return {};
+  if (runs_per_step >= 1.5) return fmt::format("{:.0f} per step", runs_per_step);
+  return runs_per_step > 2.0 / 3 ? "each step"
+                                 : fmt::format("1 in {:.0f} steps", 1 / runs_per_step);
+}
+
+std::string_view CallSite::phase() const {
+  return is_waiting(activity) ? "waiting" : names_of(activity).title;
+}
+
 std::optional<Frame> CallSite::innermost_line() const {
   std::optional<Frame> innermost;
   for (const Frame& frame : below)
@@ -39,13 +55,22 @@ std::optional<Frame> CallSite::innermost_line() const {
   return innermost;
 }
 
-std::vector<CallSite> call_sites(const std::vector<SampledStack>& stacks) {
+std::vector<CallSite> call_sites(const std::vector<SampledStack>& stacks,
+                                 bool (*is_wanted)(Activity)) {
   std::map<std::tuple<Activity, Frame, std::string>, std::size_t> places;
   std::vector<CallSite> sites;
-  for (const auto& [activity, frames, cost] : stacks) {
+  for (const auto& [activity, frames, cost, runs_per_step, evidence] : stacks) {
+    if (!is_wanted(activity)) continue;
     const std::string callee = frames.size() > 1 ? frames[1].function : "";
     const auto [place, is_new] = places.try_emplace({activity, frames[0], callee}, sites.size());
-    if (is_new) sites.push_back({activity, frames[0], callee, {frames.begin() + 1, frames.end()}});
+    if (is_new)
+      sites.push_back({activity,
+                       frames[0],
+                       callee,
+                       {frames.begin() + 1, frames.end()},
+                       {},
+                       runs_per_step,
+                       evidence});
     sites[place->second].cost += cost;
   }
   std::ranges::stable_sort(sites, std::greater(),

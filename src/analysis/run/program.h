@@ -3,6 +3,7 @@
 // What `measure --torch` has seen of a program beyond its phases: stack samples, and its settings.
 
 #include <compare>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
@@ -23,12 +24,30 @@ struct Frame {
   auto operator<=>(const Frame&) const = default;
 };
 
-/// A stack begins at a line of the training loop. Its cost is that of all ranks.
+/// What the observer knows of a line beyond its time.
+enum class Evidence : std::uint8_t {
+  none,
+  monitors,     ///< By its name or its loader, the training needs nothing of it.
+  unproven,     ///< It is taken for an evaluation only because it is rare.
+  feeds,        ///< Its inputs return in the training.
+  own_loader,   ///< It gives batches without a DataLoader.
+  preprocesses  ///< It lies in the forward pass, but adds nothing to autograd's graph.
+};
+
+/// A stack begins at a line of the training loop, its start or its end. Its cost is that of all
+/// ranks. All waiting has `Activity::wait_unknown`.
 struct SampledStack {
   Activity activity;
   std::vector<Frame> frames;  ///< at least one; the outermost comes first
   Cost cost = {};
+  double runs_per_step = 0;  ///< of the first frame's line, on the rank with the most; 0: unknown
+  Evidence evidence = Evidence::none;
 };
+
+/// Returns the word for a stack's activity in JSON and CSV.
+inline std::string_view key_of_stack(Activity activity) {
+  return is_waiting(activity) ? waiting_phase : names_of(activity).key;
+}
 
 /// Adds the costs of equal stacks, and puts the longest first.
 void merge_stacks(std::vector<SampledStack>& stacks);
@@ -40,15 +59,29 @@ struct CallSite {
   std::string callee;        ///< empty if the line calls no Python function
   std::vector<Frame> below;  ///< the further frames of its longest stack
   Cost cost = {};
+  double runs_per_step = 0;
+  Evidence evidence = Evidence::none;
 
   /// Returns "train.py:88 log_histograms".
   std::string name() const;
+  /// Returns "each step", "40 per step" or "1 in 25 steps"; nothing if that is unknown.
+  std::string frequency() const;
+  /// Returns the title of its phase.
+  std::string_view phase() const;
   /// Returns the last of the user's frames `below`.
   std::optional<Frame> innermost_line() const;
 };
 
 /// The longest comes first.
-std::vector<CallSite> call_sites(const std::vector<SampledStack>& stacks);
+std::vector<CallSite> call_sites(const std::vector<SampledStack>& stacks,
+                                 bool (*is_wanted)(Activity) = is_in_loop);
+
+/// The layers of one class in the forward pass, without the layers that they call.
+struct ModuleShare {
+  std::string name;
+  double share = 0;           ///< of the loop
+  bool has_gradients = true;  ///< Otherwise it preprocesses or is frozen, and counts as a whole.
+};
 
 /// The bytes that a rank held after equally many steps.
 struct MemorySeries {
@@ -66,7 +99,7 @@ struct Conditions {
   struct Loader {
     int workers = 0;
     bool is_persistent = false;
-    double batches = 0, samples = 0;
+    double batches = 0, samples = 0, epochs = 0;
     Restarts restarts = {};
   };
   struct Recompilation {
@@ -79,12 +112,17 @@ struct Conditions {
   };
 
   bool on_gpus = false;
+  bool updates_on_host = false;
+  bool waits_in_graphs = false;   ///< A CUDA graph has collectives, whose waits cannot be seen.
   bool has_environments = false;  ///< It has imported a library for reinforcement learning.
   double threads = 0, cores = 0;  ///< of a rank
   double passes_per_step = 0;
   std::optional<Loader> loader = {};
   Restarts evaluation_restarts = {};
   std::optional<Recompilation> recompilation = {};
+
+  std::vector<ModuleShare> modules = {};  ///< The costliest comes first.
+  double recomputation_share = 0;         ///< of the backward passes
 
   double anomaly_share = 0;         ///< of the backward passes
   double traceback_share = 0;       ///< of the loop
@@ -99,6 +137,7 @@ struct Conditions {
   // The memory is that of the rank with the most.
   MemorySeries host_memory = {}, gpu_memory = {};
   double gpu_peak_bytes = 0, gpu_bytes = 0, allocation_retries = 0;
+  double host_free_bytes = 0;
 };
 
 }  // namespace parajoule::run

@@ -1,6 +1,7 @@
 #include <gmock/gmock.h>
 
 #include "analysis/run/diagnose.h"
+#include "analysis/run/wording.h"
 #include "analysis/testing/made_up_program.h"
 #include "metering/testing/test_record.h"
 
@@ -66,14 +67,16 @@ TEST(ProgramLines, TheCostliestLineIsNamedWithItsOwnSaving) {
       .step = step_after("", 0.2),
       .facts = {{"stack.0", "10 other my%20train.py:88:main utils.py:30:log_histograms"},
                 {"stack.1", "6 other my%20train.py:90:main"},
-                {"stack.2", "4 other my%20train.py:88:main utils.py:31:log_histograms"}},
+                {"stack.2", "4 other my%20train.py:88:main utils.py:31:log_histograms"},
+                {"site.0", "other my%20train.py:88:main 25 monitors"}},
       .ranks = 2};
   const std::vector<Finding> findings = diagnose(run_of(program));
   ASSERT_EQ(findings.size(), 2);
   EXPECT_EQ(findings[1].title, "time at my train.py:90");
+  EXPECT_TRUE(findings[1].is_fact());
   const Finding& finding = findings[0];
   EXPECT_EQ(finding.title, "time at my train.py:88 log_histograms");
-  EXPECT_EQ(finding.evidence, "it took 140 ms per step, mostly at utils.py:30");
+  EXPECT_EQ(finding.evidence, "it took 140 ms per step, mostly at utils.py:30; runs: 1 in 4 steps");
   EXPECT_EQ(finding.remedy, "call log_histograms less often");
   EXPECT_NEAR(finding.saving->measured.value, 2 * 14 * 100, 1);
 }
@@ -98,16 +101,75 @@ TEST(ProgramLines, LinesThatAreCostlyOnlyTogetherAreNamedTogether) {
   const Finding finding = only_finding(
       {.step = step_after("", 0.03),
        .facts = {{"stack.0", "1.2 other t.py:9:main"}, {"stack.1", "1.1 other t.py:7:main"}}});
-  EXPECT_EQ(finding.remedy, "do less at t.py:9, t.py:7");
+  EXPECT_THAT(finding.evidence, testing::EndsWith("mostly at t.py:9, t.py:7"));
+  EXPECT_TRUE(finding.is_fact());
 }
 
-TEST(ProgramLines, LoggingBeforeTheUpdateCountsButTheOptimizerDoesNot) {
-  const auto with = [](const char* stack) {
-    return causes_of({.step = step_after("update", 0.2), .facts = {{"stack.0", stack}}});
-  };
-  EXPECT_THAT(with("15 update t.py:9:main wandb/sdk/run.py:0:wrapper"),
-              testing::ElementsAre("between_steps"));
-  EXPECT_THAT(with("15 update t.py:9:main muon.py:3:step"), IsEmpty());
+TEST(ProgramLines, OfTheForwardPassOnlyWhatAddsNothingToTheGraphIsAFinding) {
+  MadeUpProgram program{.facts = {{"stack.0", "8 forward t.py:9:predict t.py:3:augment"}}};
+  EXPECT_THAT(causes_of(program), IsEmpty());
+  program.facts["site.0"] = "forward t.py:9:predict 100 preprocesses";
+  EXPECT_EQ(only_finding(program).title, "preprocessing at t.py:9 augment");
+}
+
+TEST(ProgramLines, AnEvaluationWithoutProofGetsNoAdviceAndNoSaving) {
+  const auto run = run_of({.step = step_after("evaluation", 0.2),
+                           .facts = {{"stack.0", "19 evaluation t.py:9:main t.py:3:play"},
+                                     {"site.0", "evaluation t.py:9:main 4 unproven"}}});
+  EXPECT_TRUE(diagnose(run).at(0).is_fact());
+  EXPECT_EQ(saving_text(run, diagnose(run).at(0)), "");
+}
+
+TEST(ProgramLines, AnOwnLoaderGetsNoSettingOfADataLoader) {
+  const Finding finding = only_finding({.step = step_after("data_wait", 0.2),
+                                        .facts = {{"stack.0", "19 data_wait t.py:9:main"},
+                                                  {"site.0", "data_wait t.py:9:main 99 own_loader"},
+                                                  {"loader_workers", "0"}}});
+  EXPECT_THAT(finding.remedy, HasSubstr("make the loading at t.py:9 faster"));
+}
+
+TEST(ProgramLines, ALongStartHasItsLinesAndComesAfterTheFindingsOfTheLoop) {
+  const std::vector<Finding> findings =
+      diagnose(run_of({.facts = {{"padding", "0.3"},
+                                 {"stack.0", "500 start t.py:1:%3Cmodule%3E a/b.py:0:import%20a"}},
+                       .start_seconds = 600}));
+  ASSERT_EQ(findings.size(), 2);
+  EXPECT_EQ(findings[0].cause, "padding");
+  EXPECT_THAT(findings[1].evidence, HasSubstr("trained: t.py:1 import a 8 min 20 s"));
+}
+
+TEST(ProgramPasses, RecomputationGetsAdviceOnlyBesideFreeMemory) {
+  MadeUpProgram program{
+      .facts = {{"recomputation_seconds", "6"}, {"gpu_bytes", "80e9"}, {"gpu_peak_bytes", "20e9"}},
+      .gpu_utilisation = 0.95};
+  EXPECT_NEAR(*only_finding(program).share, 0.2, 1e-6);
+  EXPECT_THAT(only_finding(program).evidence, HasSubstr("18.6 GiB in use and 55.9 GiB free"));
+  EXPECT_FALSE(only_finding(program).is_fact());
+  program.facts["gpu_peak_bytes"] = "70e9";
+  EXPECT_TRUE(only_finding(program).is_fact());
+}
+
+TEST(ProgramPasses, TheCostliestModulesAreNamed) {
+  EXPECT_EQ(modules_text(run_of({.facts = {{"module.0", "3 Linear"},
+                                           {"module.1", "6 Mel without_gradients"},
+                                           {"module.2", "nan ReLU"}}})),
+            "Mel 20 % (without gradients), Linear 10 %");
+}
+
+TEST(ProgramPasses, WaitsWithinAGraphAreNotJudged) {
+  const auto run = run_of({.step = {{"graph_replay", 0.3}, {"update", 0.1}},
+                           .facts = {{"waits_in_graphs", "1"}},
+                           .ranks = 2});
+  EXPECT_THAT(examined_text(run), testing::Not(HasSubstr("waits")));
+  EXPECT_EQ(unjudged_text(run),
+            "75 % in CUDA graphs, with their waits; 25 % in passes and updates");
+}
+
+TEST(ProgramPasses, AnOptimizerOnTheHostIsNoWaitForKernelLaunches) {
+  MadeUpProgram program{.step = step_after("update", 0.3), .gpu_utilisation = 0.5};
+  EXPECT_EQ(only_finding(program).cause, "small_batches");
+  program.facts["update_device"] = "cpu";
+  EXPECT_THAT(causes_of(program), IsEmpty());
 }
 
 TEST(ProgramLines, ALineThatWaitsForTheGpuIsNotToldToBeCheaper) {
@@ -115,8 +177,8 @@ TEST(ProgramLines, ALineThatWaitsForTheGpuIsNotToldToBeCheaper) {
       only_finding({.step = step_after("", 0.2),
                     .facts = {{"stack.0", "19 other t.py:9:main"}, {"gpu_waits", "25 t.py:9:main"}},
                     .gpu_utilisation = 0.95});
-  EXPECT_THAT(finding.evidence, HasSubstr("waiting for kernels"));
-  EXPECT_THAT(finding.remedy, HasSubstr("give the GPU less to do"));
+  EXPECT_THAT(finding.evidence, HasSubstr("waits for kernels"));
+  EXPECT_TRUE(finding.is_fact());
 }
 
 TEST(ProgramLines, AnEvaluationIsNamedByItsFunctionWithoutItsLongPath) {
@@ -126,12 +188,6 @@ TEST(ProgramLines, AnEvaluationIsNamedByItsFunctionWithoutItsLongPath) {
            {"stack.0", "19 evaluation /a/very/long/path/to/src/t.py:9:main t.py:3:estimate"}}});
   EXPECT_THAT(finding.evidence, testing::EndsWith("mostly at long/path/to/src/t.py:9 estimate"));
   EXPECT_EQ(finding.remedy, "call estimate less often, or on fewer samples");
-}
-
-TEST(ProgramLines, AnEnvironmentIsNoWaste) {
-  EXPECT_THAT(causes_of({.step = step_after("", 0.2),
-                         .facts = {{"stack.0", "19 other t.py:9:main gymnasium/core.py:0:step"}}}),
-              IsEmpty());
 }
 
 TEST(ProgramLines, DamagedSamplesAreLeftOutAndNoneExceedsItsPhase) {
@@ -155,7 +211,9 @@ TEST(ProgramLoader, TheRemedyFitsItsSettingsAndTheCores) {
             "give the DataLoader num_workers=6");
   EXPECT_THAT(remedy({{"cores", "2.0"}}), HasSubstr("prepare the data once"));
   EXPECT_THAT(remedy({{"loader_workers", "8"}, {"loader_batches", "20000"}}),
-              HasSubstr("num_workers=0"));
+              HasSubstr("prepare the data once"));
+  EXPECT_THAT(remedy({{"loader_batches", "6000"}, {"loader_epochs", "1000"}}),
+              HasSubstr("slice whole batches"));
   EXPECT_THAT(remedy({{"loader_batches", "100000"}}), HasSubstr("slice whole batches"));
   EXPECT_EQ(
       remedy({{"loader_workers", "2"}, {"loader_restarts", "9"}, {"loader_restart_seconds", "50"}}),

@@ -150,15 +150,20 @@ std::string energies_text(const Run& run, const Cost& cost) {
 std::string saving_text(const Run& run, const Finding& finding) {
   const auto label = run.label();
   if (!label || !finding.saving) return {};
-  const base::Joules saving = finding.saving->energy(*label), total = run.cost().energy(*label);
-  if (saving.value <= 0) return {};
+  // A program is often tried for a short time, whose start says nothing of the long job.
+  const bool is_program = run.training && run.training->conditions;
+  const base::Joules saving = finding.saving->energy(*label);
+  const base::Joules total =
+      (is_program ? run.training->whole.sum(is_in_loop) : run.cost()).energy(*label);
+  const std::string_view whole = is_program ? "loop" : "run";
+  if (saving.value <= 0 || (is_program && finding.is_fact())) return {};
   std::string text = fmt::format("up to {} {}", unit_of(run).text(saving), energy::name_of(*label));
   if (finding.is_of_job)
     return fmt::format("{}, {:.2g} % of the job's energy", text,
                        std::min(99.0, 100 * (saving / run.job.sum(&Attempt::cost).energy(*label))));
   if (!finding.share) return text;
-  if (saving / total < 0.005) return text + ", under 1 % of the run's energy";
-  return fmt::format("{}, {:.0f} % of the run's energy", text, 100 * (saving / total));
+  if (saving / total < 0.005) return fmt::format("{}, under 1 % of the {}'s energy", text, whole);
+  return fmt::format("{}, {:.0f} % of the {}'s energy", text, 100 * (saving / total), whole);
 }
 
 std::string pace_text(const SlowRank& slow) {

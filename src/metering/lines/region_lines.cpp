@@ -119,6 +119,12 @@ bool RegionLines::read_line(std::string_view line) {
   }
   const auto first = number<double>(word(line));
   if (first && kind == "S") return read_steps({.begin = *first, .end = *first, .steps = 1}, line);
+  if (first && kind == "X" && told.trains) {
+    const Seconds since(*first);
+    std::erase_if(told.phases, [&](const store::Phase& phase) { return phase.begin >= since; });
+    told.replaced_since = std::min(since, told.replaced_since.value_or(since));
+    return true;
+  }
   const auto end = number<double>(word(line));
   if (!first || !end || *end < *first || line.empty()) return false;
   if (kind == "P") told.phases.push_back({0, decoded(line), Seconds(*first), Seconds(*end)});

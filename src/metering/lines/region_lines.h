@@ -13,6 +13,7 @@
 //
 //   R <rank> <GPU> [<ranks> <stage>]       the UUID of its GPU, its stage of a pipeline; -: none
 //   P <begin> <end> <phase>                a phase of training that is over
+//   X <begin>                              takes back the phases since then; new ones follow
 //   S <end> <samples> <waited> [<tokens>]  a step, and the seconds in it that were waited for other
 //                                          ranks. Samples ?: unknown, and so is their sum
 //   M <begin> <end> <steps> <samples> <waited> <tokens>    the sums of steps that had no room
@@ -54,6 +55,8 @@ struct ToldRegions {
   Facts facts = {};
   bool lacks_samples = false;                  ///< of some step
   std::vector<std::int64_t> step_tokens = {};  ///< of each step; only `regions_in` gives them
+  /// `phases` replace those from then on that the caller has taken before.
+  std::optional<base::Seconds> replaced_since = {};
 };
 /// Reads the lines of one file as they come.
 class RegionLines {

@@ -231,6 +231,8 @@ void Intake::take_rows(File& file) {
       rows.push_back({*file.process, std::move(phase.name), phase.begin - options_.origin,
                       phase.end - options_.origin});
   };
+  if (const auto since = std::exchange(told.replaced_since, {}))
+    rows_.replaced_phases.emplace_back(*file.process, *since - options_.origin);
   add(std::exchange(told.phases, {}), rows_.phases);
   if (rows_.open_regions.size() < most_open_rows && !file.has_more)
     add(file.lines.open_regions(options_.origin + now_), rows_.open_regions);

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "metering/measure/intake.h"
+#include "metering/store/live_tables.h"
 #include "metering/testing/test_record.h"
 
 namespace parajoule::measure {
@@ -35,6 +36,34 @@ store::Record::Collected last_rows(const lines::RegionFiles& files, double origi
 
 auto note_with(const char* text) {
   return testing::Field(&store::Note::text, testing::HasSubstr(text));
+}
+
+TEST(Regions, ARankTakesBackItsPhases) {
+  const lines::ToldRegions told = lines::regions_in(
+      "R 0 -\nP 1 2 forward\nP 2 3 inference\nX 2\nP 2 3 evaluation\n", 0, Seconds(99));
+  EXPECT_THAT(told.phases, testing::ElementsAre(testing::Field(&store::Phase::name, "forward"),
+                                                testing::Field(&store::Phase::name, "evaluation")));
+  EXPECT_EQ(told.replaced_since, Seconds(2));
+}
+
+TEST(Regions, PhasesThatAreClosedStayAndAreNotCountedAgain) {
+  store::LiveTables tables(store::Kind::measure, Seconds(3600), 1000);
+  const std::vector<store::Setting> settings = {{"process.0.rank", "0", "found"}};
+  tables.describe({}, settings);
+  const auto add = [&](const char* name, int from, int to, bool has_steps) {
+    store::TimedRows rows;
+    for (int second = from; second < to; ++second) {
+      rows.phases.push_back({0, name, Seconds(second), Seconds(second + 1)});
+      if (has_steps) rows.steps.push_back({0, second, Seconds(second + 1), 8, 0, 0, {}});
+    }
+    tables.add(std::move(rows), Seconds(to));
+  };
+  add("inference", 0, 140, true);
+  tables.take_back_phases(0, Seconds(100));
+  add("evaluation", 100, 140, false);
+  const std::vector<store::Phase>& open = tables.open_rows().phases;
+  ASSERT_EQ(open.size(), 20);
+  EXPECT_EQ(open.front(), (store::Phase{0, "evaluation", Seconds(120), Seconds(121)}));
 }
 
 TEST(Regions, NestAndOverlap) {

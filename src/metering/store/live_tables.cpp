@@ -72,7 +72,14 @@ void LiveTables::add(TimedRows rows, Seconds now) {
   if (fold_.overview().series.empty()) now_ = now;
   if (!rows.readings.empty()) now_ = std::max(now_, rows.readings.back().seconds);
   append_rows(open_.readings, rows.readings);
-  append_rows(open_.phases, rows.phases);
+  for (Phase& phase : rows.phases) {
+    const auto closed = closed_phases_end_.find(phase.rank);
+    if (closed != closed_phases_end_.end() && revising_processes_.contains(phase.rank)) {
+      if (phase.end <= closed->second) continue;
+      phase.begin = std::max(phase.begin, closed->second);
+    }
+    open_.phases.push_back(std::move(phase));
+  }
   append_rows(open_.steps, rows.steps);
   const Seconds cut =
       closing_period * std::floor((now_ - OverviewFold::look_ahead) / closing_period);
@@ -97,12 +104,26 @@ void LiveTables::close(Seconds cut, bool waits_for_steps) {
                          in_file(open_.steps, steps_)};
   TimedRows rows = fold_.take(open_, cut, open_regions_, waits_for_steps);
   extent_.add(rows);
+  for (const Phase& phase : rows.phases)
+    if (fold_.overview().processes.contains(phase.rank))
+      closed_phases_end_[phase.rank] = std::max(phase.end, closed_phases_end_[phase.rank]);
   has_thinned_ |= thinning_.thin(rows, fold_.overview());
   dropped_rows_ += readings_.close(before.readings, std::move(rows.readings), most_rows_) +
                    phases_.close(before.phases, std::move(rows.phases), most_rows_) +
                    steps_.close(before.steps, std::move(rows.steps), most_rows_);
   closed_until_ = std::min(cut, now_);
   has_new_sums_ = true;
+}
+
+void LiveTables::take_back_phases(int process, Seconds since) {
+  const auto is_taken_back = [&](const Phase& phase) {
+    return phase.rank == process && phase.begin >= since;
+  };
+  const auto first = std::ranges::find_if(open_.phases, is_taken_back) - open_.phases.begin();
+  phases_.written = std::min(phases_.written, phases_.closed.size() + std::size_t(first));
+  phases_.has_stale_rows = true;
+  std::erase_if(open_.phases, is_taken_back);
+  revising_processes_.insert(process);
 }
 
 void LiveTables::clear_samples(int process) {

@@ -32,6 +32,9 @@ class LiveTables {
   void add(TimedRows rows, base::Seconds now);
   /// These rows replace those of the call before.
   void set_open_regions(std::vector<Phase> regions) { open_regions_ = std::move(regions); }
+  /// Removes the open phases of a process that begin at `since` or later. Closed ones stay, so from
+  /// now on, its phases count only where these end.
+  void take_back_phases(int process, base::Seconds since);
   /// Sets the samples of a process to 0 in the last million steps.
   void clear_samples(int process);
   /// Counts rows that never got here.
@@ -74,8 +77,9 @@ class LiveTables {
   Tail<Reading> readings_;
   Tail<Phase> phases_;
   Tail<Step> steps_;
-  std::set<int> cleared_processes_;
-  RowExtent extent_;  ///< of the closed rows
+  std::set<int> cleared_processes_, revising_processes_;
+  std::map<int, base::Seconds> closed_phases_end_;  ///< by process
+  RowExtent extent_;                                ///< of the closed rows
   base::Seconds now_{0};
   std::optional<base::Seconds> closed_until_;
   bool has_new_sums_ = false, has_thinned_ = false;

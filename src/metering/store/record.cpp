@@ -260,6 +260,8 @@ bool Record::gather(bool is_last) {
     live_->describe(sources, settings);
     if (node_sum_) node_sum_->describe({settings, nodes, sources}, notes);
     live_->set_open_regions(std::move(collected.open_regions));
+    for (const auto& [process, since] : collected.replaced_phases)
+      live_->take_back_phases(process, since);
     live_->add({std::exchange(readings, {}), std::exchange(phases, {}), std::exchange(steps, {})},
                now());
     for (const int process : collected.without_samples) live_->clear_samples(process);

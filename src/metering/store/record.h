@@ -111,7 +111,9 @@ class Record {
     std::vector<Note> notes = {};
     std::vector<Phase> open_regions = {};   ///< They replace those of the last time.
     std::vector<int> without_samples = {};  ///< Their steps get 0 samples, the earlier ones too.
-    bool has_more = false;                  ///< It wants to be asked again at once.
+    /// `phases` replace those of these processes that begin at these moments or later.
+    std::vector<std::pair<int, base::Seconds>> replaced_phases = {};
+    bool has_more = false;  ///< It wants to be asked again at once.
   };
 
   /// `collect` is called by one thread at a time. `finish` asks it with `is_last`, until it has no

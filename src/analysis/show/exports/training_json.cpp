@@ -83,11 +83,21 @@ json stacks_json(const run::Run& run) {
       frames.push_back({{"file", frame.file},
                         {"line", count_or_null(frame.line)},
                         {"function", frame.function}});
-    stacks.push_back({{"activity", run::names_of(stack.activity).key},
-                      {"frames", std::move(frames)},
-                      {"cost", cost_json(run, stack.cost)}});
+    stacks.push_back(
+        {{"activity", run::key_of_stack(stack.activity)},
+         {"frames", std::move(frames)},
+         {"runs_per_step", stack.runs_per_step > 0 ? json(stack.runs_per_step) : json()},
+         {"cost", cost_json(run, stack.cost)}});
   }
   return stacks;
+}
+
+json modules_json(const run::Training& training) {
+  json modules = json::array();
+  if (training.conditions)
+    for (const auto& [name, share, has_gradients] : training.conditions->modules)
+      modules.push_back({{"class", name}, {"share", share}, {"has_gradients", has_gradients}});
+  return modules;
 }
 
 std::string_view key_of(run::GpuUser user) {
@@ -147,6 +157,7 @@ json training_json(const run::Run& run) {
           {"tokens_without_padding", training.tokens_without_padding()},
           {"warm_up", cost_json(run, training.warm_up)},
           {"stacks", stacks_json(run)},
+          {"modules", modules_json(training)},
           {"step", cost_json(run, training.step())},
           {"sample", cost_json(run, training.sample())},
           {"token", cost_json(run, training.token())},

@@ -1,10 +1,11 @@
-// The lines of a program outside its passes, as a flame graph.
+// The lines of a program's loop, as a flame graph.
 
 #include <algorithm>
 #include <functional>
 
 #include <fmt/format.h>
 
+#include "analysis/run/diagnose.h"
 #include "analysis/run/wording.h"
 #include "analysis/show/report/html.h"
 #include "analysis/show/report/plot.h"
@@ -34,20 +35,21 @@ double amount_of(const run::Run& run, const run::Cost& cost) {
   return run.label() ? cost.energy(*run.label()).value : cost.time.count();
 }
 
-/// The roots are the phases, with the time that no sample names. Of the forward pass, only the
-/// lines outside the model count. The closing parenthesis of a name shows that it is not clipped.
+/// The roots are the phases, with the time that no stack names. The closing parenthesis of a name
+/// shows that it is not clipped.
 FlameBox flames_of(const run::Run& run) {
   FlameBox all{"", run::Activity::start};
-  for (const auto& [activity, frames, cost] : run.training->stacks) {
-    const bool is_forward = activity == run::Activity::forward;
-    FlameBox* box = &all.callee(
-        is_forward ? "forward, outside the model" : std::string(run::names_of(activity).title),
-        activity);
-    box->amount = is_forward ? box->amount + amount_of(run, cost)
-                             : amount_of(run, run.training->whole[activity]);
-    for (const run::Frame& frame : frames) {
+  const run::Attribution& whole = run.training->whole;
+  for (const run::SampledStack& stack : run.training->stacks) {
+    const run::Activity activity = stack.activity;
+    if (!run::is_in_loop(activity)) continue;
+    const bool waits = run::is_waiting(activity);
+    FlameBox* box =
+        &all.callee(waits ? "waiting" : std::string(run::names_of(activity).title), activity);
+    box->amount = amount_of(run, waits ? whole.sum(run::is_waiting) : whole[activity]);
+    for (const run::Frame& frame : stack.frames) {
       box = &box->callee(fmt::format("{} ({})", frame.function, frame.place()), activity);
-      box->amount += amount_of(run, cost);
+      box->amount += amount_of(run, stack.cost);
     }
   }
   for (const FlameBox& phase : all.callees) all.amount += phase.amount;
@@ -100,7 +102,7 @@ Figure flame_figure(const run::Run& run) {
   const double share = all.amount / amount_of(run, run.training->whole.sum(run::is_in_loop));
   const std::string_view quantity = run.label() ? "energy" : "time";
   return {.id = "flame-graph",
-          .title = fmt::format("The {} outside the passes, by function and line", quantity),
+          .title = fmt::format("The {} of the loop, by function and line", quantity),
           .x = "",
           .y = "",
           .note = fmt::format("The whole width is {} of the loop's {}. Each box lies below its "
@@ -111,19 +113,22 @@ Figure flame_figure(const run::Run& run) {
 
 Table lines_table(const run::Run& run) {
   Table table{.id = "lines",
-              .title = "The lines of the training loop",
+              .title = "The lines of the program",
               .columns = {{"line", "line"},
                           {"calls", "callee"},
                           {"phase", "activity"},
+                          {"runs", "runs"},
                           {"s of all ranks", "rank_seconds"},
                           {"J", "joules"}},
               .aside = true};
-  for (const run::CallSite& site : run::call_sites(run.training->stacks))
+  for (const run::CallSite& site :
+       run::call_sites(run.training->stacks, [](run::Activity) { return true; }))
     table.rows.push_back(
         {{site.caller.is_users() ? fmt::format("{}:{}", site.caller.file, site.caller.line)
                                  : site.caller.file},
          {site.callee},
-         {std::string(run::names_of(site.activity).key)},
+         {std::string(run::key_of_stack(site.activity))},
+         {site.frequency()},
          {fmt::to_string(site.cost.time.count())},
          {run.label() ? fmt::to_string(amount_of(run, site.cost)) : "-"}});
   return table;
@@ -141,6 +146,8 @@ void add_lines(const Request& request, Page& page) {
     figure.id += suffix;
     if (request.versions.size() > 1) figure.title += ": " + version.name;
     if (version.runs.size() > 1) figure.title += " (first run)";
+    if (const std::string modules = run::modules_text(run); !modules.empty())
+      figure.note += fmt::format(" The costliest layers of the forward pass are {}.", modules);
     section.parts.emplace_back(std::move(figure));
     Table table = lines_table(run);
     table.id += suffix;

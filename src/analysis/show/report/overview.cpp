@@ -136,7 +136,9 @@ std::string without_findings(const Version& version) {
   if (version.runs.size() > 1)
     return "Nothing stands out across the runs. Each run's findings are in tables/findings.csv.";
   const std::string examined = run::examined_text(run);
-  const std::string topics = examined.empty() ? "" : " These were examined: " + examined + ".";
+  const std::string unjudged = run::unjudged_text(run);
+  const std::string topics = (examined.empty() ? "" : " These were examined: " + examined + ".") +
+                             (unjudged.empty() ? "" : " Not judged: " + unjudged + ".");
   if (run.training->conditions && run.training->loop() < run::shortest_loop)
     return "Nothing stands out, but the training loop is too short to tell." + topics;
   return fmt::format("Nothing stands out: no known cause takes {:g} % of the training loop.{}",

@@ -289,11 +289,14 @@ Ending measure_ending(const run::Run& run, const std::string& details) {
   add_rows(ending.answer, attempt_lines(run));
   ending.free_rows += ending.answer.size() - usual_rows;
   add_rows(ending.answer, {waste.waste, waste.advice, waste.saving});
+  const bool has_findings = waste.examined.text.empty();
+  if (!has_findings) add_rows(ending.answer, {waste.unjudged});
   add_rows(ending.extras, {training.slow_rank, training.utilisation, training.warm_up});
   add_rows(ending.extras, waste.others_with_advice);
   ending.extras.push_back({"hint", saving_hint(run)});
   add_region_rows(ending, run, unit);
-  add_rows(ending.extras, {waste.examined});
+  add_rows(ending.extras,
+           {has_findings ? waste.unjudged : waste.examined, waste.modules, waste.start});
   add_warnings(ending, run);
   make_room_for_warnings(ending);
   return ending;

@@ -75,6 +75,16 @@ std::string title_with_share(const run::Run& run, const run::Finding& finding) {
                      terminal::spoken(run.training->loop()));
 }
 
+bool has_long_start(const run::Run& run) {
+  constexpr base::Seconds shortest{10};
+  return run.training && run.training->whole[run::Activity::start].time >
+                             shortest * double(run.training->ranks.size());
+}
+
+std::string name_of(const run::Finding& finding, std::string name) {
+  return finding.is_fact() ? "costly" : std::move(name);
+}
+
 }  // namespace
 
 std::string activities_table(const run::Run& run, terminal::Look look, std::size_t columns) {
@@ -115,19 +125,20 @@ std::string lines_table(const run::Run& run, terminal::Look look, std::size_t co
   if (!run.training) return {};
   const Training& training = *run.training;
   const auto label = run.label();
-  terminal::Table table({{.heading = "line outside the passes", .most = most_columns},
+  terminal::Table table({{.heading = "line of the loop", .most = most_columns},
                          {"phase"},
                          {"of loop", right},
+                         {"runs"},
                          {label ? std::string(energy::name_of(*label)) : "energy", right},
                          {.heading = "mostly at", .most = most_columns}});
-  const std::vector<run::CallSite> sites = run::call_sites(training.stacks);
-  for (const run::CallSite& site : std::span(sites).first(std::min(sites.size(), most_rows))) {
+  std::size_t rows = 0;
+  for (const run::CallSite& site : run::call_sites(training.stacks)) {
     const double share = site.cost.time / training.whole.sum(run::is_in_loop).time;
-    if (!(share >= visible)) break;
+    if (!(share >= visible) || (++rows > most_rows && (run.sample || share <= run::least_share)))
+      break;
     const auto innermost = site.innermost_line();
-    table.add({site.name(), std::string(run::names_of(site.activity).title),
-               fmt::format("{:.1f} %", 100 * share),
-               label ? run::unit_of(run).text(site.cost.energy(*label)) : "-",
+    table.add({site.name(), std::string(site.phase()), fmt::format("{:.1f} %", 100 * share),
+               site.frequency(), label ? run::unit_of(run).text(site.cost.energy(*label)) : "-",
                innermost ? innermost->place() : ""});
   }
   return table.empty() ? "" : table.fitting(look, columns, 4);
@@ -187,19 +198,23 @@ WasteLines waste_lines(const run::Run& run) {
   constexpr std::size_t most_findings = 3;
   const std::vector<run::Finding> findings = run::diagnose(run);
   WasteLines lines;
+  lines.unjudged.text = run::unjudged_text(run);
+  lines.modules.text = run::modules_text(run);
+  if (has_long_start(run)) lines.start.text = run::start_lines_text(run);
   if (findings.empty()) {
     lines.waste.text = no_waste_text(run);
     lines.examined.text = run::examined_text(run);
     return lines;
   }
-  lines.waste.text = title_with_share(run, findings.front());
+  lines.waste = {name_of(findings.front(), "waste"), title_with_share(run, findings.front())};
   lines.saving.text = run::saving_text(run, findings.front());
   lines.advice.text = findings.front().remedy;
   const std::size_t shown = std::min(findings.size(), most_findings);
   for (const run::Finding& finding : std::span(findings).subspan(1, shown - 1)) {
     lines.others.text += (lines.others.text.empty() ? "" : "; ") + finding.title;
     const std::string share = finding.share ? fmt::format(": {:.0f} %", 100 * *finding.share) : "";
-    lines.others_with_advice.push_back({lines.others.name, finding.title + share});
+    lines.others_with_advice.push_back(
+        {name_of(finding, lines.others.name), finding.title + share});
     lines.others_with_advice.push_back({lines.advice.name, finding.remedy});
   }
   return lines;
@@ -212,7 +227,7 @@ std::vector<NamedLine> finding_lines(const run::Run& run) {
       run.sample ? std::min(findings.size(), most_of_many_nodes) : findings.size();
   std::vector<NamedLine> lines;
   for (const run::Finding& finding : std::span(findings).first(shown))
-    lines.insert(lines.end(), {{"waste", title_with_share(run, finding)},
+    lines.insert(lines.end(), {{name_of(finding, "waste"), title_with_share(run, finding)},
                                {"  evidence", finding.evidence},
                                {"  advice", finding.remedy},
                                {"  could save", run::saving_text(run, finding)}});
@@ -221,6 +236,9 @@ std::vector<NamedLine> finding_lines(const run::Run& run) {
     others.push_back(finding.title);
   if (!others.empty()) lines.push_back({"also", fmt::to_string(fmt::join(others, "; "))});
   if (lines.empty()) lines = {{"waste", no_waste_text(run)}, {"examined", run::examined_text(run)}};
+  lines.insert(lines.end(), {{"not judged", run::unjudged_text(run)},
+                             {"forward", run::modules_text(run)},
+                             {"start", run::start_lines_text(run)}});
   return lines;
 }
 

@@ -13,7 +13,7 @@ namespace parajoule::summary {
 /// A row for each activity; empty without a training.
 std::string activities_table(const run::Run& run, terminal::Look look, std::size_t columns);
 
-/// The costliest lines of a program's loop outside its passes; empty without stack samples.
+/// The costliest lines of a program's loop; empty without stack samples.
 std::string lines_table(const run::Run& run, terminal::Look look, std::size_t columns);
 
 /// Each text is empty if it is not known.
@@ -38,6 +38,7 @@ struct WasteLines {
             others = {"more waste", ""};
   std::vector<NamedLine> others_with_advice = {};  ///< in place of `others`, where there is room
   NamedLine examined = {"examined", ""};           ///< only without findings
+  NamedLine unjudged = {"not judged", ""}, modules = {"forward", ""}, start = {"start", ""};
 };
 WasteLines waste_lines(const run::Run& run);
 

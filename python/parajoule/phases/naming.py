@@ -1,0 +1,274 @@
+"""The phase of each row of a `Table`. It is a pure function, which needs neither PyTorch nor clock.
+
+The stacks of the updates, the backward passes and the calls that got gradients form the training's
+*path*. Any other stack belongs to the *site* at which it leaves that path: a line, or a loop that
+does not contain the training.
+
+The rules are numbered as in docs/measuring.md. A new one must mend two of the programs in
+test/python/recordings, and break none.
+"""
+
+from __future__ import annotations
+
+import functools
+import re
+from collections import Counter
+from typing import Any
+
+from . import table as kinds
+from .table import BACKWARD, CALLS, LOADER, SAVE, STEPS, UPDATE, WAIT, Frame, Mark, Row, Stack, Table
+
+FORWARD, INFERENCE, EVALUATION, OTHER = "forward", "inference", "evaluation", "other"
+LEAST_RETURNED = 0.2  # of the inputs; the openings of a game return by chance
+_PHASES = {kinds.GRADIENT: BACKWARD, kinds.RECOMPUTATION: BACKWARD, kinds.EXCHANGE: WAIT}
+_EVALUATES = r"eval|evaluat(e|ion|or)|val|valid|validat(e|ion|or)|test"
+_SAVES = r"save_(checkpoint|ckpt|file|model|pretrained|state|weights)|state_dict_saver"
+_LOGS = (r"log(?!_(prob|softmax|lik))|logg(er|ing)|print|report|[a-z]*plot[a-z]*|visuali[sz]e|tqdm"
+         r"|wandb|mlflow|tensorboard")
+_LOADS = r"(get|next|load|fetch|read|sample)_(\w+_)?batch|_next_"
+
+
+@functools.lru_cache(maxsize=8192)
+def _says(words: str, name: str) -> bool:
+    """Whether a name such as `EvalCallback.on_step` has one of the words."""
+    plain = re.sub(r"(?<=[a-z])(?=[A-Z])|\W", "_", name).lower()
+    return bool(re.search(f"(^|_)({words})(_|$)", plain))
+
+
+def _phase_of(mark: Mark) -> str:
+    return FORWARD if mark.kind in CALLS else _PHASES.get(mark.kind, mark.kind)
+
+
+class Site:
+    def __init__(self, depth: int, is_inside_loop: bool, is_last: bool, part: str) -> None:
+        self.depth = depth  # the frames that its stacks share with the path
+        self.is_inside_loop = is_inside_loop  # Its line lies in a loop that contains the training.
+        self.is_last = is_last  # Its line lies below all lines of the training in its function.
+        self.part = part  # the phase that its function leads to, if that is the only one
+        self.recurs = False  # It ran between two updates.
+        self.marks: set[Mark] = set()  # that do not train
+        self.runs = 0  # of the gaps in which it was sampled
+
+
+class Naming:
+    def __init__(self, table: Table) -> None:
+        self._table = table
+        marks = [mark for mark in table.marks.copy().values() if mark.runs]
+        self._has_optimizer = any(mark.kind in STEPS for mark in marks)
+        passes = [mark for mark in marks if mark.kind in (STEPS if self._has_optimizer else [BACKWARD])]
+        # The names of these functions say nothing: `train_and_evaluate` does both.
+        self._trainers = {frame[:2] for mark in passes for frame in mark.stack}
+        # A test may attack or adapt a model with gradients, without training it.
+        self._tests = {frame[:2] for mark in marks for frame in mark.stack
+                       if mark.kind == BACKWARD and self._is_named((frame,))}
+        self._training = set(filter(self._trains, marks))
+        self._path: dict[Frame, Any] = {}
+        self._parts: dict[int, str] = {}  # by the id of a node of the path
+        for mark in self._training:
+            node, phase = self._path, _phase_of(mark)
+            for frame in mark.stack:
+                node = node.setdefault(frame, {})
+                self._parts[id(node)] = phase if self._parts.get(id(node), phase) == phase else ""
+        lines = {frame for mark in self._training for frame in mark.stack}
+        self._forks = {key for key, count in Counter(frame[:2] for frame in lines).items() if count > 1}
+        self._datasets = {each for mark in marks if mark.is_trained for each in mark.datasets}
+        self._sites: dict[Any, Site] = {}
+        self._sites_of_stacks: dict[Stack, Site] = {}
+        for mark in set(marks) - self._training:
+            self.site(mark.stack).marks.add(mark)
+        for span in table.spans.values():
+            stacks = [span.within.stack] if span.within else filter(None, span.rows)
+            for site in set(map(self.site, stacks)):
+                site.recurs |= 0 < span.step < table.steps
+                site.runs += 0 if span.within else span.runs
+        # Around a loop whose pauses recur, a further one may repeat the whole training.
+        epochs = [site.depth for site in self._sites.values() if site.recurs and site.marks and not (
+            self._is_usual(max(mark.steps for mark in site.marks)))]
+        self._loop_depth = min(epochs, default=0)
+        self._marks_in_loop = self._training | {mark for site in self._sites.values() for mark in site.marks
+                                                if site.recurs or self._would_recur(site) and (mark.last_step > 0 or mark.is_trained)}
+        self._purposes = {mark: self._purpose_of_call(mark) for mark in marks
+                          if mark.kind in CALLS and mark not in self._training}
+        if table.has_environments and INFERENCE not in self._purposes.values():  # It must act.
+            self._purposes.update({mark: INFERENCE for mark in self._purposes if self.feeds(
+                self.site(mark.stack)) or not self._is_named(mark.stack)})
+
+    def site(self, stack: Stack) -> Site:
+        if stack not in self._sites_of_stacks:
+            self._sites_of_stacks[stack] = self._find_site(stack)
+        return self._sites_of_stacks[stack]
+
+    def line_of(self, stack: Stack) -> int:
+        """Returns the place of the frame by which people know a stack's site. That is the user's
+        last one, unless a library runs the loop. It is never one of PyTorch."""
+        depth = self.site(stack).depth
+        users = next((place for place in range(depth, -1, -1) if not stack[place].is_library), depth)
+        depth = users if stack[users][:2] in self._forks else depth
+        while depth and stack[depth].is_library and stack[depth].file.startswith("torch/"):
+            depth -= 1
+        return depth
+
+    def mark_of(self, row: Row) -> Mark | None:
+        """Returns None in a gap. An optimizer's closure has gaps too, up to its backward pass."""
+        mark, before, after = row.span.within, row.span.before, row.span.after
+        if mark and mark.kind in STEPS and before and after and (
+                before.kind != BACKWARD and after.kind != UPDATE):
+            return None
+        return mark
+
+    def stack_of(self, row: Row) -> Stack:
+        mark = self.mark_of(row)
+        return row.stack or (mark.stack if mark else ())
+
+    def is_in_loop(self, row: Row) -> bool:
+        """Whether the row belongs to neither the start nor the end (rule 1)."""
+        mark, site, span = self.mark_of(row), self.site(self.stack_of(row)), row.span
+        if mark is not None:
+            return mark in self._marks_in_loop
+        return self._marks_in_loop.issuperset((span.before, span.after)) or (
+            site.is_inside_loop and site.recurs or span.step > 0 and self._would_recur(site))
+
+    def phase(self, row: Row) -> str:
+        """The first rule that holds wins."""
+        mark, stack = self.mark_of(row), self.stack_of(row)
+        before, after, site = row.span.before, row.span.after, self.site(stack)
+        if mark and (mark.kind == kinds.COMPILATION or mark in self._training):  # rules 2 and 3
+            return _phase_of(mark)
+        if self._saves(row, mark, stack):  # rule 4
+            return SAVE
+        purpose = self._purposes.get(mark) or self._purpose_around(row, mark, stack)
+        if purpose:  # rules 5 to 9
+            return purpose
+        if mark:  # rules 2 and 10
+            return _phase_of(mark)
+        called = [frame for frame in stack[site.depth + 1:] if not frame.file.startswith("tqdm/")]
+        if any(frame.is_generator or _says(_LOADS, frame.function) for frame in called[:1]) or any(
+                frame.is_library and _says("queues?_py_.*get", frame.file + "/" + frame.function)
+                for frame in called):  # rule 10
+            return LOADER
+        is_rare = row.span.is_long and row.span.step and not self._is_usual(max(site.runs, row.span.runs))
+        if stack and (is_rare or self.logs(stack)):
+            return OTHER  # rule 11
+        if any(frame.function.endswith("zero_grad") for frame in called):  # rule 14
+            return UPDATE
+        if site.part in (FORWARD, BACKWARD, UPDATE):  # rule 12
+            return site.part
+        if self.is_in_graph(row):  # rule 13
+            return FORWARD
+        if before in self._training and (after and after.kind in STEPS if self._has_optimizer
+                                         else not row.span.follows_loader):  # rule 14
+            return UPDATE
+        return OTHER
+
+    def is_in_graph(self, row: Row) -> bool:
+        """Whether a gap follows a call that trains, or adds to the graph of a backward pass."""
+        before, after = row.span.before, row.span.after
+        return bool(before and before in self._training and before.kind in CALLS
+                    or after and after.follows_graph and row.span.follows_loader)
+
+    def logs(self, stack: Stack) -> bool:
+        """Whether the site calls a function or a library that is named after logging."""
+        called = stack[self.site(stack).depth + 1:]
+        return any(_says(_LOGS, frame.function) for frame in called[:1]) or any(
+            frame.is_library and _says(_LOGS, frame.file) for frame in called)
+
+    def only_monitors(self, stack: Stack) -> bool:
+        """Whether there is evidence that the training needs nothing of an evaluation."""
+        site = self.site(stack)
+        return self._reads_other_batches(site) or any(
+            map(self._is_named, [stack, *(mark.stack for mark in site.marks)]))
+
+    def feeds(self, site: Site) -> bool:
+        """Whether the inputs of its calls return in training, and are not just its data set."""
+        return any(mark.returned >= max(3, LEAST_RETURNED * mark.inputs) and not mark.repeats
+                   for mark in site.marks) and not any(
+                       mark.datasets & self._datasets for mark in site.marks)
+
+    def _would_recur(self, site: Site) -> bool:
+        return site.is_inside_loop and site.depth >= self._loop_depth
+
+    def _is_usual(self, steps: int) -> bool:
+        return 2 * steps > self._table.steps
+
+    def _is_named(self, stack: Stack) -> bool:
+        return any(_says(_EVALUATES, frame.function) for frame in stack
+                   if frame[:2] not in self._trainers)
+
+    def _reads_other_batches(self, site: Site) -> bool:
+        return any(mark.kind == LOADER and not mark.is_trained for mark in site.marks)
+
+    def _trains(self, mark: Mark) -> bool:
+        if mark.kind == kinds.CALL_WITHOUT_GRADIENTS:  # A reentrant checkpoint gets them later.
+            return any(frame.function.endswith("forward") and "checkpoint" in frame.file
+                       for frame in mark.stack) and not self._is_named(mark.stack)
+        if mark.kind == kinds.GRADIENT or mark.is_differentiated and not mark.is_trained:
+            return self._is_usual(mark.steps)
+        if mark.kind in CALLS and mark.is_trained or mark.kind == BACKWARD:
+            return self._tests.isdisjoint(frame[:2] for frame in mark.stack)
+        return mark.kind in (*STEPS, kinds.REPLAY)
+
+    def _find_site(self, stack: Stack) -> Site:
+        node, depth = self._path, 0
+        while depth < len(stack) - 1 and stack[depth] in node:
+            node, depth = node[stack[depth]], depth + 1
+        if not stack:
+            return self._sites.setdefault((), Site(0, False, False, ""))
+        frame, key = stack[depth], (id(node), stack[depth])
+        lines = [each.line for each in node if each[:2] == frame[:2]]
+        part = self._parts.get(id(node), "")
+        if not lines and depth:  # The line above calls this function as well as the training.
+            part = part if part == FORWARD else ""  # A loss may share the line of its backward pass.
+            depth -= 1
+            frame, key, lines = stack[depth], (id(node), frame[:2]), [stack[depth].line]
+        loops = sorted(loop for loop in self._table.loops.get(frame.file, ())
+                       if loop[0] <= frame.line <= loop[1])
+        own = [loop for loop in loops if not any(loop[0] <= line <= loop[1] for line in lines)]
+        return self._sites.setdefault((id(node), own[0]) if own else key, Site(
+            depth, len(own) < len(loops), all(line < frame.line for line in lines), part))
+
+    def _purpose_of_call(self, mark: Mark) -> str:
+        site = self.site(mark.stack)
+        if self._is_named(mark.stack[:site.depth + 2]) or not self.feeds(site) and (
+                self._is_named(mark.stack) or self._reads_other_batches(site)):
+            return EVALUATION  # rule 5
+        if mark.kind == kinds.CALL_IN_EVAL_MODE and site.is_last and any(
+                each.repeats for each in site.marks):
+            return EVALUATION  # rule 6
+        if self.feeds(site) or self._is_usual(mark.steps) or mark.last_step == 0:
+            return INFERENCE  # rule 7
+        return EVALUATION  # rule 8
+
+    def _purpose_around(self, row: Row, mark: Mark | None, stack: Stack) -> str | None:
+        """Rule 9. An evaluation whose model is compiled or no module has no calls."""
+        site, neighbours = self.site(stack), [row.span.before, row.span.after]
+        purposes = [self._purposes.get(each) for each in neighbours]
+        if purposes == [EVALUATION] * 2:
+            return EVALUATION
+        if mark and mark.is_trained:  # a batch of the training
+            return None
+        sites = [self.site(each.stack) if purpose else None for each, purpose in zip(neighbours, purposes)]
+        if (EVALUATION, site) in zip(purposes, sites):
+            return EVALUATION
+        # What precedes or follows a series of calls may be anything, such as a collection of garbage.
+        is_within = sites[0] is sites[1] is not None and (site is sites[0] or not stack)
+        if not mark and (is_within or any(each and each.runs < 2 * each.steps and site is of_call
+                                          for each, of_call in zip(neighbours, sites))):
+            return INFERENCE
+        of_site = [self._purposes[each] for each in site.marks if each in self._purposes]
+        if of_site:
+            return EVALUATION if mark and EVALUATION in of_site else None
+        callee = stack if mark else stack[site.depth + 1:site.depth + 2]
+        if (self._is_named(callee) and not self.logs(stack) or self._reads_other_batches(site)) and (
+                not self._is_usual(max([each.steps for each in site.marks] or [site.runs]))):
+            return EVALUATION
+        return None
+
+    def _saves(self, row: Row, mark: Mark | None, stack: Stack) -> bool:
+        """A function that calls `torch.save` usually gathers the state too."""
+        if mark and mark.kind != WAIT:
+            return mark.kind == SAVE
+        is_beside_save = any(each and each.kind == SAVE for each in (row.span.before, row.span.after))
+        is_beside_save = is_beside_save and not self.logs(stack)
+        return any(_says(_SAVES, f"{frame.file} {frame.function}") or is_beside_save and _says(
+            "save|checkpoint|ckpt", frame.function) and not _says(_EVALUATES, frame.function)
+                   for frame in stack[self.site(stack).depth + 1:])

@@ -1,0 +1,123 @@
+"""The facts about a training's lines and layers, from its `Table`; docs/record.md lists the keys.
+
+A stack begins at the line of its site. The user's further frames follow, and then the function of
+a library that the last one has called.
+"""
+
+from __future__ import annotations
+
+import functools
+import heapq
+import re
+from collections import Counter
+from typing import Any
+from urllib.parse import quote
+
+from . import table as kinds
+from .naming import EVALUATION, FORWARD, INFERENCE, OTHER, Naming
+from .table import Frame, Row, Stack, Table
+
+MOST_FRAMES = 8  # of a stack; of a deeper one, those in the middle are left out
+TOLD = {"stack": 64, "site": 24, "module": 6}  # the heaviest
+LONGEST_NAME = 80  # characters
+_WRAPS = re.compile(r"wrap|decorate|call_impl$|^(inner|_fn|_use_grad)$")
+
+
+def text(name: str) -> str:
+    """Returns a name as one word without colons."""
+    return quote(name[-LONGEST_NAME:], safe="/<>", errors="replace") or "?"
+
+
+@functools.lru_cache(maxsize=1024)
+def frame_text(frame: Frame) -> str:
+    """A method keeps its class only if its own name says nothing, as with `__call__`."""
+    method = frame.function.rpartition(".")[2]
+    name = frame.function if method.startswith("__") or method == "forward" else method
+    if name == "<module>" and frame.is_library:
+        name = "import " + re.sub(r"(/__init__)?\.py$", "", frame.file).replace("/", ".")
+    return f"{text(frame.file)}:{frame.line}:{text(name)}"
+
+
+def _shown(stack: Stack, depth: int) -> Stack:
+    """Where a library runs the loop and calls no code of the user, its own frames stand for that."""
+    is_all_library = all(frame.is_library for frame in stack[depth:])
+    shown, callee = [*stack[depth:depth + 1]], None
+    for frame in stack[depth + 1:]:
+        if not frame.is_library or is_all_library and (
+                frame.file.split("/")[0] == shown[0].file.split("/")[0]):
+            shown, callee = [*shown, frame], None
+        elif callee is None or _WRAPS.search(callee.function):
+            callee = frame._replace(line=0)
+    shown += [callee] if callee and not _WRAPS.search(callee.function) else []
+    del shown[MOST_FRAMES - 2:-2]
+    return tuple(shown)
+
+
+def _stack_of(row: Row, phase: str, naming: Naming) -> Stack:
+    """Without samples, as while a GPU runs its kernels, a gap has the line of a neighbour."""
+    mark, stack, span = naming.mark_of(row), naming.stack_of(row), row.span
+    if not stack:
+        neighbour = span.before if phase == FORWARD and span.before and (
+            span.before.kind in kinds.CALLS) else span.after
+        if not (span.step and neighbour and neighbour.stack):
+            return ()
+        line = _shown(neighbour.stack, naming.line_of(neighbour.stack))[0]
+        return (line, Frame("?", "(just before)", 0)) if phase == OTHER else (line,)
+    shown = _shown(stack, naming.line_of(stack))
+    callee = mark and not row.stack and (mark.callee or mark.kind == kinds.RECOMPUTATION and mark.kind)
+    if not callee:
+        return shown
+    return (*(frame for frame in shown if frame.line), Frame("torch", callee, 0))
+
+
+def _evidence(phase: str, row: Row, naming: Naming) -> str:
+    stack = naming.stack_of(row)
+    if phase == kinds.LOADER and not naming.mark_of(row):
+        return "own_loader"
+    if phase == FORWARD and not (naming.mark_of(row) or naming.is_in_graph(row)):
+        return "preprocesses"
+    if phase == EVALUATION:
+        return "monitors" if naming.only_monitors(stack) else "unproven"
+    if phase == INFERENCE and naming.feeds(naming.site(stack)):
+        return "feeds"
+    return "monitors" if phase == OTHER and naming.logs(stack) else "-"
+
+
+def facts_of(table: Table, naming: Naming) -> dict[str, str]:
+    seconds: dict[str, Counter[Any]] = {key: Counter() for key in TOLD}
+    runs: dict[tuple[str, Frame], dict[Any, int]] = {}  # by mark or span
+    evidence: dict[tuple[str, Frame], Counter[str]] = {}
+    recomputation = 0.0
+    for row in table.rows():
+        phase, stack, mark = row.phase or naming.phase(row), naming.stack_of(row), naming.mark_of(row)
+        shown = _stack_of(row, phase, naming) if row.seconds else ()
+        if not shown:
+            continue
+        if stack and not (naming.is_in_loop(row) or naming.site(stack).recurs):
+            phase = "end" if row.span.step else "start"
+        site = phase, shown[0]
+        seconds["stack"][phase, " ".join(map(frame_text, shown))] += row.seconds
+        seconds["site"][site] += row.seconds
+        evidence.setdefault(site, Counter())[_evidence(phase, row, naming)] += row.seconds
+        if not mark:
+            runs.setdefault(site, {})[row.span] = row.span.runs
+        elif mark.kind == kinds.RECOMPUTATION:
+            recomputation += row.seconds
+        else:
+            runs.setdefault(site, {})[mark] = mark.steps if phase == EVALUATION else mark.runs
+            for name, time in mark.layers.items():
+                seconds["module"][name] += row.seconds * time / sum(mark.layers.values())
+
+    def heaviest(key: str) -> Any:
+        return enumerate(heapq.nlargest(TOLD[key], seconds[key].items(), key=lambda each: each[1]))
+
+    facts = {f"stack.{place}": f"{time:.3f} {phase} {frames}"
+             for place, ((phase, frames), time) in heaviest("stack")}
+    for place, (site, _) in heaviest("site"):
+        counts = runs.get(site, {})
+        of_marks = [count for each, count in counts.items() if isinstance(each, kinds.Mark)]
+        facts[f"site.{place}"] = (f"{site[0]} {frame_text(site[1])} "
+                                  f"{max(of_marks or [sum(counts.values())])} "
+                                  f"{evidence[site].most_common(1)[0][0]}")
+    facts.update((f"module.{place}", f"{time:.3f} {name}") for place, (name, time) in heaviest("module"))
+    return {**facts, "recomputation_seconds": f"{recomputation:.3f}"} if recomputation else facts

@@ -1,0 +1,241 @@
+"""Cuts the training thread's time at the marks, files it in the `Table`, and writes its phases.
+
+    P <begin> <end> <phase>
+    X <begin>                   takes back the phases since then; new ones follow
+
+A row's phase follows from all that is known so far. When it changes, as after a second evaluation
+or when a rollout's inputs return, the last minutes are written again.
+"""
+
+from __future__ import annotations
+
+import bisect
+import math
+from collections import defaultdict
+from typing import Any, Callable
+
+from . import table as kinds
+from .naming import OTHER, Naming
+from .spans import PhaseLines
+from .stacks import Sample
+from .table import CALLS, COMPILATION, LOADER, SAVE, STEPS, WAIT, Mark, Row, Span, Stack, Table
+
+KEPT_SECONDS = 130.0  # `measure` closes its rows after that time.
+MOST_KEPT = 50_000  # pieces of time
+MOST_PENDING = 1000  # pieces that wait for their next neighbour
+PATIENCE = 2.0  # seconds for which they wait
+SHORTEST_CLASS = 1 / 128  # seconds; each further class of lengths is four times as long
+UNSAMPLED = 0.25  # seconds of a piece that its samples may leave out
+GROWTH = 1.5  # of the steps, after which the rows are named again
+_NO_NEIGHBOURS = (LOADER, WAIT, COMPILATION, kinds.RECOMPUTATION)
+
+
+class Timeline:
+    def __init__(self, begin: float) -> None:
+        self.table = Table()
+        self.last = begin  # the moment of the last mark
+        self.ends_saved = False  # A checkpoint follows the loop.
+        self.layers: list[defaultdict[str, float]] = []  # seconds by class, in each open layer
+        self.kinds: list[str] = []  # of the marks that are open
+        self._open: list[Mark] = []  # A mark that does not count repeats the one around it.
+        self._before: Mark | None = None
+        self._samples: dict[Stack, float] = {}  # seconds, since the last mark
+        self._pending: list[Any] = []  # the end, the mark and the samples of each piece
+        self._loaded = begin  # when the last batch came
+        self._rows: list[Row] = []  # of the pieces that are kept
+        self._times = [begin]  # where each of these begins, and where the last one ends
+        self._cuts = [0]  # the pieces at which writing has begun; the last one is next
+        self._has_begun = False  # The loop began before all pieces that are kept.
+        self._waits: defaultdict[Row, float] = defaultdict(float)  # seconds, in this step
+        self._naming: Naming | None = None
+        self._named: tuple[float, ...] = ()  # the state of the table that it knows
+        self._renamed: set[Row] = set()
+
+    def is_free(self) -> bool:
+        """Whether the program is outside all marks, or in an optimizer's closure."""
+        return not self._open or self._open[-1].kind in STEPS
+
+    def begin(self, at: float, kind: str, mark: Mark | None = None) -> None:
+        """Without a `mark`, the stack is that of the one around it."""
+        self.cut(at)
+        if self._open:
+            if mark in self._open and mark.stack:  # An interrupt has skipped its end.
+                place = self._open.index(mark)
+                del self._open[place:], self.kinds[place:]
+            around = self._open[-1] if self._open else None
+            if around and (around.kind in (SAVE, COMPILATION, kind) or around.kind not in STEPS
+                           and kind in (*CALLS, SAVE, kinds.REPLAY)):
+                self.kinds.append(kind)
+                self._open.append(around)
+                return
+            if around and not mark:
+                mark = around.within.get(kind) or around.within.setdefault(
+                    kind, self.table.mark(kind, around.stack))
+        mark = mark or self.table.mark(kind, ())
+        if kind not in _NO_NEIGHBOURS:
+            self._file(mark)
+            self._before = mark
+        self.kinds.append(kind)
+        self._open.append(mark)
+        mark.runs += 1
+        if mark.last_step != self.table.steps:
+            mark.last_step = self.table.steps
+            mark.steps += 1
+
+    def end(self, at: float, kind: str) -> None:
+        self.cut(at)
+        while kind in self.kinds:
+            mark = self._open.pop()
+            if self.kinds.pop() == kind:
+                if kind == LOADER:
+                    self._loaded = at
+                elif kind not in _NO_NEIGHBOURS and mark.kind == kind:
+                    self._file(None)
+                    self._before = mark
+                return
+
+    def abandon(self) -> None:
+        """The open marks will not end."""
+        del self.kinds[:], self._open[:], self.layers[:]
+
+    def sample(self, sample: Sample) -> None:
+        """A line that the host runs while the GPU is still before the last mark delays nothing."""
+        if sample.at > self.last and (self.is_free() or self.kinds[-1] == LOADER):
+            samples = self._samples
+            stack = sample.stack if len(samples) < kinds.MOST_ROWS or sample.stack in samples else ()
+            samples[stack] = samples.get(stack, 0.0) + min(sample.seconds, sample.at - self.last)
+
+    def cut(self, at: float) -> None:
+        if at > self.last:
+            mark, samples = self._open[-1] if self._open else None, None
+            if self._samples:
+                samples, self._samples = self._samples, {}
+            if self.layers and mark and mark.kind in CALLS:
+                self.layers[-1][""] += at - self.last
+            self._pending.append((at, mark, samples))
+            self.last = at
+            if len(self._pending) > MOST_PENDING:
+                self._file(None)
+
+    def waited(self) -> float:
+        """Returns the seconds of waiting for other ranks since the last call."""
+        if not self._waits:
+            return 0.0
+        waits, self._waits = self._waits, defaultdict(float)
+        for row in waits:
+            if not row.phase:
+                self._name(row, self.naming())
+        return sum(seconds for row, seconds in waits.items() if row.phase == WAIT)
+
+    def forget_waits(self) -> None:
+        self._waits.clear()
+
+    def naming(self) -> Naming:
+        """Names all rows again if the table has new marks or facts, or has grown enough."""
+        table, marks = self.table, [mark for mark in self.table.marks.copy().values() if mark.runs]
+        state = (len(marks), table.has_environments, int(math.log(1 + table.steps, GROWTH)),
+                 sum(mark.is_trained + mark.is_differentiated + mark.follows_graph
+                     + mark.returned.bit_length() + bool(mark.repeats) for mark in marks))
+        if self._naming is None or state != self._named:
+            self._naming, self._named = Naming(table), state
+            for row in table.rows():
+                self._name(row, self._naming)
+        return self._naming
+
+    def lines(self, now: float, has_room: Callable[[int], bool], is_last: bool = False) -> str:
+        """Returns the lines up to the last piece of the loop. `has_room` gets a revision's size."""
+        if is_last or self._pending and self._pending[0][0] < now - PATIENCE:
+            self._file(None)
+        if is_last:
+            self._named = ()
+        naming, rows, cuts, text = self.naming(), self._rows, self._cuts, ""
+        for row in set(rows[cuts[-1]:]):
+            if not row.phase:
+                self._name(row, naming)
+        first = 0 if self._has_begun else next(
+            (place for place, row in enumerate(rows) if row.is_in_loop), len(rows))
+        if self._renamed and not self._renamed.isdisjoint(rows[:cuts[-1]]):
+            changed = next(place for place, row in enumerate(rows) if row in self._renamed)
+            again = cuts[bisect.bisect(cuts, changed) - 1:]
+            text = f"X {self._times[again[0]]:.6f}\n" + "".join(
+                self._lines_of(max(begin, first), end, first) for begin, end in zip(again, again[1:]))
+            text = text if has_room(len(text)) else ""
+        self._renamed.clear()
+        end = len(rows)
+        while end > cuts[-1] and not rows[end - 1].is_in_loop:
+            end -= 1
+        self.ends_saved = end > first and any(row.phase == SAVE for row in rows[end:])
+        if end > cuts[-1]:
+            text += self._lines_of(max(cuts[-1], first), end, first, end if is_last else -1)
+            cuts.append(end)
+            self._forget(first)
+        return text
+
+    def _name(self, row: Row, naming: Naming) -> None:
+        names = naming.phase(row), naming.is_in_loop(row)
+        if row.phase and names != (row.phase, row.is_in_loop):
+            self._renamed.add(row)
+        row.phase, row.is_in_loop = names
+
+    def _file(self, after: Mark | None) -> None:
+        table, rows, times, before = self.table, self._rows, self._times, self._before
+        for end, mark, samples in self._pending:
+            seconds = end - times[-1]
+            key = (mark, before, after, end > self._loaded,
+                   0 if seconds < SHORTEST_CLASS else (math.frexp(seconds)[1] + 8) // 2)
+            span = table.spans.get(key) or table.add_span(key)
+            span.runs += 1
+            span.step = span.step or table.steps
+            row = span.usual if samples is None else self._divide(span, samples, seconds)
+            row.seconds += end - times[-1]
+            rows.append(row)
+            times.append(end)
+            if mark and mark.kind in (WAIT, kinds.EXCHANGE):
+                self._waits[span.rows[()]] += seconds
+        self._pending.clear()
+        if len(rows) - self._cuts[-1] > MOST_KEPT:
+            self._add_up_unwritten()
+
+    def _divide(self, span: Span, samples: dict[Stack, float], seconds: float) -> Row:
+        """Files all parts of a piece but the last one, and returns that one's row. Pieces that are
+        too short for a sample of their own follow the last sampled one of their span."""
+        if seconds - sum(samples.values()) > UNSAMPLED:
+            samples[()] = samples.get((), 0.0) + seconds - sum(samples.values())
+        scale = seconds / sum(samples.values())
+        *others, (last, _) = samples.items()
+        for stack, part in others:
+            self._rows.append(self.table.row(span, stack))
+            self._rows[-1].seconds += scale * part
+            self._times.append(self._times[-1] + scale * part)
+        span.usual = self.table.row(span, last)
+        return span.usual
+
+    def _lines_of(self, begin: int, end: int, first: int, last: int = -1) -> str:
+        rows, times = self._rows, self._times
+        lines = PhaseLines(times[min(begin, end)])
+        phases = [row.phase for row in rows[begin:end]]
+        for place, phase, following in zip(range(begin + 1, end + 1), phases, [*phases[1:], ""]):
+            if following != phase:
+                # The time between steps is written only where it begins or ends the loop.
+                lines.add(phase, times[begin], times[place], place == last or begin == first)
+                begin = place
+        return lines.text()
+
+    def _forget(self, first: int) -> None:
+        rows, times, cuts = self._rows, self._times, self._cuts
+        if len(rows) > 2 * MOST_KEPT or times[-1] - times[first] > 2 * KEPT_SECONDS:
+            oldest = max(len(rows) - MOST_KEPT, bisect.bisect(times, times[-1] - KEPT_SECONDS))
+            count = cuts[bisect.bisect(cuts, oldest) - 1]
+            del rows[:count], times[:count]
+            cuts[:] = [cut - count for cut in cuts if cut >= count]
+            self._has_begun |= count > first
+
+    def _add_up_unwritten(self) -> None:
+        """Bounds the start and the end, and a process that trains nothing."""
+        begin, sums = self._cuts[-1], defaultdict(float)
+        for row, earlier, later in zip(self._rows[begin:], self._times[begin:], self._times[begin + 1:]):
+            sums[row] += later - earlier
+        del self._rows[begin:], self._times[begin + 1:]
+        for row, seconds in sums.items():
+            self._rows.append(row)
+            self._times.append(self._times[-1] + seconds)
