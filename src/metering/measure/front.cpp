@@ -22,7 +22,6 @@ constexpr Seconds start_timeout{3.5}, limits_start_timeout{90};
 /// Metering gets so much more time if a signal asks for an end when the command has ended.
 constexpr Seconds grace_after_signal{3};
 constexpr int tick_milliseconds = 100;
-constexpr int no_limits = 3;  // the status of a machine that lacks something
 
 /// Standard error may block, even beyond the reach of SIGKILL, so a child writes to it.
 void say_without_blocking(const std::string& text) {
@@ -86,7 +85,7 @@ class Front {
     if (refusal_) return refusal_;
     if (has_limits_ && (!job_.needs_limits || metering_->is_at_work())) return {};
     last_words_ = "the command was not started, because its power limits could not be set";
-    return no_limits;
+    return no_limits_status;
   }
 
   /// Where a command has room without us, it has it: first that of the metering, then our own.

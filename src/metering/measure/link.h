@@ -49,6 +49,9 @@ struct Notice {
   std::array<char, PATH_MAX> text = {};
 };
 
+/// The status if a command's power limits cannot be had: that of a machine that lacks something.
+inline constexpr int no_limits_status = 3;
+
 /// What only the front can find out, because it is the process that the launcher has started.
 struct FrontFacts {
   pid_t process = 0;

@@ -111,8 +111,7 @@ class Together {
 
   /// The last task to leave says why the limits cannot be set.
   void go_on_without_meter() {
-    constexpr int no_environment = 3;
-    if (wanted_.slowdown_percent) return link_.refuse_start(no_environment);
+    if (wanted_.slowdown_percent) return link_.refuse_start(no_limits_status);
     outcome_.troubles.emplace_back("the meter of this node ended before it was ready");
   }
 
