@@ -345,6 +345,14 @@ virtual_time::Options options_of(const Rehearsal& rehearsal) {
 
 Outcome run(const Rehearsal& rehearsal) {
   base::ensure(rehearsal.plan.steps > 0, "a rehearsal has at least one step");
+  constexpr std::int64_t most_kept_steps = 20'000'000;  // about 1 GB
+  if (const auto most = most_kept_steps / std::min(rehearsal.ranks, Outcome::most_recorded);
+      rehearsal.plan.steps > most)
+    throw base::Error(
+        base::Fault::usage,
+        fmt::format("{} steps are too many to simulate one by one; give --steps {} or "
+                    "fewer, from which the whole run is extrapolated",
+                    rehearsal.plan.steps, most));
   // A pipeline with too many stages is refused before any rank takes memory.
   if (const auto& method = methods::method(rehearsal.method);
       method.traits(rehearsal.options).stages)
