@@ -45,14 +45,18 @@ std::optional<double> busy_share(const NvmlLibrary& library, NvmlDevice device) 
   return share ? std::optional(*share) : std::nullopt;
 }
 
-/// Returns nothing if the listed processes explain all work of the GPU.
-std::optional<std::set<int>> unlisted_workers(const NvmlLibrary& library, NvmlDevice device) {
+/// Returns nothing if the listed processes explain all work of the GPU. The job's `own_processes`
+/// are waiting, so they explain none.
+std::optional<std::set<int>> unlisted_workers(const NvmlLibrary& library, NvmlDevice device,
+                                              int own_processes) {
   if (busy_share(library, device).value_or(0) <= working_share) return {};
   std::set<int> listed;
   add_listed(library.process_list(device, NvmlProcesses::compute), listed);
   std::set<int> working = working_processes(library, device).value_or(std::set<int>());
-  std::erase_if(working, [&](int id) { return listed.contains(id); });
-  return listed.empty() || !working.empty() ? std::optional(working) : std::nullopt;
+  const bool any_listed_works =
+      std::erase_if(working, [&](int id) { return listed.contains(id); }) > 0;
+  const bool is_explained = any_listed_works || std::ssize(listed) > own_processes;
+  return !is_explained || !working.empty() ? std::optional(working) : std::nullopt;
 }
 
 }  // namespace
@@ -75,12 +79,13 @@ std::map<int, ProcessOwner> Neighbours::look(std::optional<std::set<int>>& worki
 }
 
 /// The utilisation is that of the last sample period, which may last a second (nvml.h, at
-/// nvmlUtilization_t). So at first it may be that of a command that has just ended.
+/// nvmlUtilization_t). So at first it may be that of a command that has just ended, or of the job's
+/// own preparations.
 void Neighbours::look_for_hidden() {
   constexpr std::chrono::milliseconds after_sample_period{1200};
-  if (!unlisted_workers(library_, device_)) return;
+  if (!unlisted_workers(library_, device_, own_processes_)) return;
   std::this_thread::sleep_until(made_at_ + after_sample_period);
-  hidden_ = unlisted_workers(library_, device_);
+  hidden_ = unlisted_workers(library_, device_, own_processes_);
 }
 
 /// Without ids, nothing can show that a hidden neighbour has left.
@@ -107,7 +112,7 @@ std::optional<bool> Neighbours::job_computes() {
 
 bool Neighbours::any_computes(base::Seconds now) {
   const bool is_first = !std::exchange(has_looked_, true);
-  if (is_first && own_processes_ == 0) look_for_hidden();
+  if (is_first) look_for_hidden();
   std::optional<std::set<int>> working;
   const std::map<int, ProcessOwner> owners = look(working);
   recognised_ = has_owner(owners, ProcessOwner::job);

@@ -26,9 +26,10 @@ class Neighbours {
 
   JobProcesses& job() { return job_; }
 
-  /// Looks again. The first look must come before the job trains. Where the driver does not tell
-  /// which process works, all count but those that the first look found on an idle GPU. If the
-  /// first look suspects a hidden neighbour, it takes until 1.2 s after construction.
+  /// Looks again. The first look must come before the job trains, while its processes wait. Where
+  /// the driver does not tell which process works, all count but those that the first look found on
+  /// an idle GPU. If the first look suspects a hidden neighbour, it takes until 1.2 s after
+  /// construction.
   bool any_computes(base::Seconds now);
 
   /// Whether the job has a process on the GPU, and the GPU is not idle; none if the driver lists no

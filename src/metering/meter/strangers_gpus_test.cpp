@@ -65,6 +65,16 @@ TEST_F(StrangersGpus, OneThatIsBusyWithoutAListedProcessIsNotTouched) {
   EXPECT_THAT(varying.vary({200}, Seconds(2)).disturbances, IsEmpty());
 }
 
+TEST_F(StrangersGpus, TheWaitingRanksOfTheTrainerExplainNoWork) {
+  for (const int index : {0, 1, 2}) run_job_on(index, 0);
+  run_hidden_on(0);
+  stub->gpus[1].busy_percent = 100;
+  stub->gpus[1].samples_result = NvmlStub::not_supported;
+  const VaryingLimits varying({.root = getpid(), .own_processes = 1}, options({}), folder);
+  EXPECT_FALSE(varying.visible().at(0).is_free || varying.visible().at(1).is_free);
+  EXPECT_TRUE(varying.visible().at(2).is_free);
+}
+
 TEST_F(StrangersGpus, AHiddenNeighbourWhoComesLaterLiftsTheLimit) {
   VaryingLimits varying = limits();
   run_job_on(0, 100);

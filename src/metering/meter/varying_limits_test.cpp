@@ -177,7 +177,9 @@ TEST_F(Varying, NeverTakesTheJobForANeighbourInAPidNamespace) {
 
 TEST_F(Varying, CountsProcessesIfTheJobKnowsItsNumber) {
   list({stranger});
+  gpu().busy_percent = 0;
   start({0}, 1);
+  list({stranger});
   EXPECT_THAT(vary({200}, 3), IsEmpty());
   list({stranger, second_stranger});
   EXPECT_THAT(vary({200}, 2), ElementsAre(Cause::neighbour));
