@@ -119,7 +119,7 @@ struct Options {
   /// or without one, all that run on `cores`.
   std::shared_ptr<const JobProcesses> charged = {};
 
-  /// Counters of a family that take longer than this together are read by a thread of their own.
+  /// Counters of a family that take longer than this together are each read by its own thread.
   base::Seconds slow_counters = base::Seconds(0.02);
 
   /// A family hangs if opening it takes longer. A driver that is not kept loaded needs seconds.

@@ -41,14 +41,7 @@ class PolledSource final : public Source {
     told_ = Seconds(0);
     age_ = answer.age;
     age_within_ = answer.within;
-    if (place_ < answer.readings.size()) {
-      const Poll::Timed& timed = answer.readings[place_];
-      if (timed.taken) {
-        age_ = std::chrono::steady_clock::now() - *timed.taken;
-        age_within_ = timed.within;
-      }
-      return timed.reading;
-    }
+    if (place_ < answer.readings.size()) return answer.readings[place_];
     return energy::Gap{energy::Gap::Cause::failed, "the answer has no such number"};
   }
 
@@ -81,15 +74,7 @@ class PolledSource final : public Source {
 
 }  // namespace
 
-Poll::Poll(Ask ask, Seconds every)
-    : Poll(AskInTurn([ask = std::move(ask)](const Stopped& stopped) {
-             std::vector<Timed> readings;
-             for (energy::Reading& reading : ask(stopped)) readings.push_back({std::move(reading)});
-             return readings;
-           }),
-           every) {}
-
-Poll::Poll(AskInTurn ask, Seconds every) : ask_(std::move(ask)), every_(every) {}
+Poll::Poll(Ask ask, Seconds every) : ask_(std::move(ask)), every_(every) {}
 
 Poll::~Poll() {
   {
@@ -103,7 +88,7 @@ Poll::~Poll() {
 void Poll::begin() {
   std::lock_guard lock(mutex_);
   if (std::exchange(begun_, true)) return;
-  at_ = std::chrono::steady_clock::now();
+  if (last_.number == 0) at_ = std::chrono::steady_clock::now();
   const base::NoSignals while_starting;
   thread_ = std::thread([this] { run(); });
 }
@@ -138,11 +123,11 @@ void Poll::ask(const Stopped& stopped) {
     const std::lock_guard lock(mutex_);
     unanswered_since_ = asked;
   }
-  std::vector<Timed> readings;
+  std::vector<energy::Reading> readings;
   try {
     readings = ask_(stopped);
   } catch (const std::exception& error) {
-    readings.assign(1, {energy::Gap{energy::Gap::Cause::failed, error.what()}});
+    readings.assign(1, energy::Gap{energy::Gap::Cause::failed, error.what()});
   }
   const Moment answered = std::chrono::steady_clock::now();
   const std::lock_guard lock(mutex_);

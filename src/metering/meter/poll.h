@@ -31,16 +31,7 @@ class Poll {
   /// One reading for each number, in an order of its own. Called from the thread.
   using Ask = std::function<std::vector<energy::Reading>(const Stopped&)>;
 
-  /// The same of numbers that are asked one after the other, with when each was taken.
-  struct Timed {
-    energy::Reading reading;
-    std::optional<Moment> taken = {};
-    base::Seconds within = base::Seconds(0);  ///< by how much `taken` may be wrong
-  };
-  using AskInTurn = std::function<std::vector<Timed>(const Stopped&)>;
-
   Poll(Ask ask, base::Seconds every);
-  Poll(AskInTurn ask, base::Seconds every);
   ~Poll();  ///< waits for the question that is under way, which is told to give up
   Poll(const Poll&) = delete;
   Poll& operator=(const Poll&) = delete;
@@ -53,7 +44,7 @@ class Poll {
 
   struct Answer {
     std::uint64_t number = 0;  ///< of answers so far; 0: none yet
-    std::vector<Timed> readings = {};
+    std::vector<energy::Reading> readings = {};
     base::Seconds age{0};  ///< since the middle of the question; without an answer, since `begin`
     base::Seconds within{0};  ///< half as long as the question took
   };
@@ -65,7 +56,7 @@ class Poll {
   void run();
   void ask(const Stopped& stopped);
 
-  const AskInTurn ask_;
+  const Ask ask_;
   const base::Seconds every_;
   std::mutex asking_;                 ///< one question at a time; taken before `mutex_`
   std::optional<Moment> asked_ = {};  ///< guarded by `asking_`

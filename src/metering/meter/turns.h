@@ -8,9 +8,9 @@
 
 namespace parajoule::meter {
 
-/// Leaves the energy counters among `sources` to a thread of its own, which reads one after the
-/// other and notes when: where each takes milliseconds, as NVML's do, no round waits for them all.
-/// At both ends of a run they are read at once.
+/// Leaves each energy counter among `sources` to a thread of its own: where each takes
+/// milliseconds, as NVML's do, no round waits for them all, and one that hangs stops no other. At
+/// both ends of a run they are read one after the other, and in between they keep those turns.
 void read_counters_apart(std::vector<std::unique_ptr<Source>>& sources, base::Seconds every);
 
 }  // namespace parajoule::meter
