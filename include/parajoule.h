@@ -83,9 +83,10 @@ typedef uint64_t parajoule_region;
 PARAJOULE_PUBLIC parajoule_region parajoule_begin(const char* name);
 
 /* For regions shorter than the time between two readings: also reads the energy counters at both
- * ends of the region, in the calling thread. This takes milliseconds with slow drivers, and longer
+ * ends of the region, while the caller waits. This takes milliseconds with slow drivers, and longer
  * for the first such region, which opens the counters; `parajoule_result_exact_seconds` returns the
- * time. The record of `parajoule measure` has it as an ordinary region. */
+ * time. A device that hangs costs a second once, and has no energy until it answers again. The
+ * record of `parajoule measure` has it as an ordinary region. */
 PARAJOULE_PUBLIC parajoule_region parajoule_begin_exact(const char* name);
 
 /* USAGE if the region has already ended or was never started. */

@@ -46,7 +46,9 @@ Sensed sensed(const meter::Options& options, Seconds length, const meter::Pace& 
   std::vector<std::unique_ptr<meter::Source>> sources;
   std::vector<Description> descriptions;
   std::vector<std::size_t> family_of;
-  for (meter::OpenedFamily& family : meter::open_families(options)) {
+  meter::Options direct = options;  // A thread between would hide a counter's cost and period.
+  direct.slow_counters = Seconds::max();
+  for (meter::OpenedFamily& family : meter::open_families(direct)) {
     for (auto& source : family.opened.sources) {
       descriptions.push_back(source->description());
       family_of.push_back(result.families.size());
@@ -58,8 +60,8 @@ Sensed sensed(const meter::Options& options, Seconds length, const meter::Pace& 
                                .sources = {},
                                .unavailable = std::move(family.opened.unavailable)});
   }
-  const std::vector<Observed> observed = meter::observe(sources, length, pace);
-  for (std::size_t i = 0; i < sources.size(); ++i)
+  const std::vector<Observed> observed = meter::observe(std::move(sources), length, pace);
+  for (std::size_t i = 0; i < observed.size(); ++i)
     result.families[family_of[i]].sources.push_back(judged(descriptions[i], observed[i], length));
   result.unmetered = meter::unmetered(descriptions);
   return result;

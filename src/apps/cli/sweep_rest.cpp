@@ -52,6 +52,7 @@ Thermometers::Thermometers() {
   for (auto& source : meter::open_sources(named_meters({}).sources).sources)
     if (source->description().quantity == energy::Quantity::temperature)
       sources_.push_back(std::move(source));
+  sources_ = watchdog_.watch(std::move(sources_));
   if (sources_.empty())
     throw base::Error(base::Fault::environment,
                       "cool_to_celsius: this machine has no temperature sensor; leave the key out, "
@@ -59,15 +60,17 @@ Thermometers::Thermometers() {
 }
 
 Thermometers::Thermometers(std::vector<std::unique_ptr<meter::Source>> sources)
-    : sources_(std::move(sources)) {}
+    : sources_(watchdog_.watch(std::move(sources))) {}
 
 std::optional<double> Thermometers::warmest() const {
   std::optional<double> warmest;
-  for (const auto& source : sources_) {
-    const energy::Reading reading = source->read(now());
-    if (const double* celsius = std::get_if<double>(&reading))
-      warmest = std::max(warmest.value_or(*celsius), *celsius);
-  }
+  watchdog_.run([&] {
+    for (const auto& source : sources_) {
+      const energy::Reading reading = source->read(now());
+      if (const double* celsius = std::get_if<double>(&reading))
+        warmest = std::max(warmest.value_or(*celsius), *celsius);
+    }
+  });
   return warmest;
 }
 

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "metering/meter/source.h"
+#include "metering/meter/watchdog.h"
 #include "runs/launch/process.h"
 #include "runs/launch/signals.h"
 #include "runs/study/runs.h"
@@ -28,6 +29,7 @@ class Thermometers {
   std::optional<double> warmest() const;
 
  private:
+  mutable meter::Watchdog watchdog_;
   std::vector<std::unique_ptr<meter::Source>> sources_;
 };
 

@@ -24,7 +24,7 @@ part(meter
         nvml_processes_test.cpp power_cap_test.cpp turns_test.cpp varying_limits_test.cpp job_time_test.cpp
   NO_THREADS amd_test.cpp amd_visible_test.cpp control_group_test.cpp cray_test.cpp cuda_visible_test.cpp
         found_periods_test.cpp gpu_files_test.cpp hwmon_test.cpp model_test.cpp modules_test.cpp
-        nvml_field_test.cpp nvml_run_test.cpp nvml_scope_test.cpp nvml_test.cpp observe_test.cpp
+        nvml_field_test.cpp nvml_run_test.cpp nvml_scope_test.cpp nvml_test.cpp
         processors_test.cpp rapl_counters_test.cpp rapl_perf_test.cpp
         rapl_usable_test.cpp sweep_test.cpp nvml_processes_test.cpp job_time_test.cpp)
 

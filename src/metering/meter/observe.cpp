@@ -4,6 +4,10 @@
 #include <chrono>
 #include <numeric>
 #include <thread>
+#include <utility>
+
+#include "metering/meter/timed_call.h"
+#include "metering/meter/watchdog.h"
 
 namespace parajoule::meter {
 
@@ -72,6 +76,24 @@ void read(Watched& watched, const Pace& pace) {
   watched.due = before + watched.step;
 }
 
+void read_until(Seconds end, std::vector<Watched>& all, const Pace& pace) {
+  for (bool again = true; again && !all.empty();) {
+    for (Watched& watched : all) {
+      if (pace.now() < watched.due) continue;
+      if (watched.source.ready())
+        read(watched, pace);
+      else
+        watched.due = pace.now() + usual_step;
+    }
+    const Seconds next = std::ranges::min_element(all, {}, &Watched::due)->due;
+    again = pace.now() < end;
+    if (again && next > pace.now()) pace.pause(std::min(next, end) - pace.now());
+  }
+  for (Watched& watched : all)
+    if (watched.found.reads == 0 || (watched.found.reads == 1 && watched.source.ready()))
+      read(watched, pace);
+}
+
 std::optional<base::Watts> mean_power(const Watched& watched) {
   const energy::Quantity quantity = watched.source.description().quantity;
   if (quantity == energy::Quantity::power && watched.value)
@@ -100,24 +122,23 @@ Pace node_pace() {
           .pause = [](Seconds time) { std::this_thread::sleep_for(time); }};
 }
 
-std::vector<Observed> observe(std::span<const std::unique_ptr<Source>> sources, Seconds length,
+std::vector<Observed> observe(std::vector<std::unique_ptr<Source>> sources, Seconds length,
                               const Pace& pace) {
+  Watchdog watchdog;
+  sources = watchdog.watch(std::move(sources));
   const Seconds begin = pace.now();
   std::vector<Watched> all;
   for (const auto& source : sources)
     all.push_back({.source = *source, .step = step_of(source->description()), .due = begin});
-  for (bool again = true; again && !all.empty();) {
-    for (Watched& watched : all)
-      if (pace.now() >= watched.due) read(watched, pace);
-    const Seconds next = std::ranges::min_element(all, {}, &Watched::due)->due;
-    again = pace.now() < begin + length;
-    if (again && next > pace.now()) pace.pause(std::min(next, begin + length) - pace.now());
-  }
+  Seconds end = begin + length;
+  bool has_begun = false;
+  watchdog.run([&] {
+    if (std::exchange(has_begun, true)) end += Watchdog::usual_timeout;  // lost in a hung call
+    read_until(end, all, pace);
+  });
   std::vector<Observed> found;
-  for (Watched& watched : all) {
-    if (watched.found.reads < 2) read(watched, pace);
-    found.push_back(summed_up(watched));
-  }
+  for (Watched& watched : all) found.push_back(summed_up(watched));
+  close_sources(std::move(sources));
   return found;
 }
 

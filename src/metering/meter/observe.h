@@ -7,7 +7,6 @@
 #include <functional>
 #include <memory>
 #include <optional>
-#include <span>
 #include <string>
 #include <vector>
 
@@ -42,8 +41,9 @@ struct Observed {
 };
 
 /// Reads all sources for about `length`, each about eight times in the period it states, but none
-/// more often than every 0.2 ms. In the order of `sources`; each is read at least twice.
-std::vector<Observed> observe(std::span<const std::unique_ptr<Source>> sources,
-                              base::Seconds length, const Pace& pace = node_pace());
+/// more often than every 0.2 ms. In the order of `sources`; each is read at least twice, unless
+/// it has no new answer. The reads of a device that hangs fail.
+std::vector<Observed> observe(std::vector<std::unique_ptr<Source>> sources, base::Seconds length,
+                              const Pace& pace = node_pace());
 
 }  // namespace parajoule::meter

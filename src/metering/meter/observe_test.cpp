@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <cmath>
+#include <thread>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "metering/meter/poll.h"
 #include "metering/testing/made_up_source.h"
 
 namespace parajoule::meter {
@@ -37,7 +39,7 @@ std::unique_ptr<Source> renewed(MadeUpTime& time, double period, double cost,
 Observed watched(MadeUpTime& time, std::unique_ptr<Source> source, double length = 1) {
   std::vector<std::unique_ptr<Source>> sources;
   sources.push_back(std::move(source));
-  return observe(sources, Seconds(length), time.pace()).at(0);
+  return observe(std::move(sources), Seconds(length), time.pace()).at(0);
 }
 
 TEST(Observe, FindsHowOftenACounterIsRenewedAndWhatAReadCosts) {
@@ -101,7 +103,7 @@ TEST(Observe, ASlowSourceDoesNotKeepAQuickOneFromBeingRead) {
   std::vector<std::unique_ptr<Source>> sources;
   sources.push_back(renewed(time, 3, 0.02, energy::Quantity::power, 2));
   sources.push_back(renewed(time, 0.001, 1e-5, energy::Quantity::energy, 0.001));
-  const auto found = observe(sources, Seconds(1), time.pace());
+  const auto found = observe(std::move(sources), Seconds(1), time.pace());
   EXPECT_GE(found[0].reads, 2u);
   EXPECT_LE(found[0].reads, 6u);
   EXPECT_GT(found[1].reads, 2000u);
@@ -112,6 +114,22 @@ TEST(Observe, EachIsReadTwiceHoweverShortTheTime) {
   MadeUpTime time;
   EXPECT_EQ(watched(time, renewed(time, 1, 0.5, energy::Quantity::power, 10), 0).reads, 2u);
   EXPECT_TRUE(observe({}, Seconds(1), time.pace()).empty());
+}
+
+TEST(Observe, ADeviceThatIsPolledIsReadOnlyWhenItHasAnswered) {
+  const auto poll = std::make_shared<Poll>(
+      [](const Stopped&) { return std::vector<energy::Reading>{250.0}; }, Seconds(1000));
+  MadeUpTime time;
+  Pace pace = time.pace();
+  pace.pause = [&](Seconds) {
+    while (poll->last().number == 0) std::this_thread::yield();
+    time.seconds += 0.1;
+  };
+  std::vector<std::unique_ptr<Source>> sources;
+  sources.push_back(polled(energy::described("node", energy::Quantity::power), poll, 0));
+  const Observed found = observe(std::move(sources), Seconds(1), pace).at(0);
+  EXPECT_EQ(found.failed, 0U);
+  EXPECT_EQ(found.power, base::Watts{250});
 }
 
 }  // namespace observe_test

@@ -60,18 +60,11 @@ void Sampler::start_threads() {
 }
 
 Sampler::~Sampler() {
-  constexpr Seconds closing_timeout{2};
   try {
     stop();
   } catch (...) {  // whoever wants to know calls stop
   }
-  try {
-    // Closing a source calls its driver too.
-    TimedCall<void> closing([sweep = std::move(sweep_)]() mutable { sweep.reset(); });
-    if (closing.returns_within(closing_timeout)) closing.take();
-  } catch (const std::system_error&) {
-    return;  // Without room for a thread, this one has closed them.
-  }
+  close_sources(std::move(sweep_));
 }
 
 void Sampler::stop() {

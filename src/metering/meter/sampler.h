@@ -56,7 +56,8 @@ class Sampler {
     Pace sink_is = Pace::slow;
     /// Zero of the moments of all rows: give that of the record.
     std::chrono::steady_clock::time_point start = std::chrono::steady_clock::now();
-    base::Seconds read_timeout{1};  ///< A device hangs if one read takes longer.
+    base::Seconds read_timeout =
+        Watchdog::usual_timeout;  ///< A device hangs if one read takes longer.
   };
 
   /// Throws Error{usage} unless 0 < hertz <= 1000.

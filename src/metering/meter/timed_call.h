@@ -3,6 +3,7 @@
 // A call that may never return, such as one into the driver of a GPU that hangs.
 
 #include <future>
+#include <system_error>
 #include <thread>
 #include <utility>
 
@@ -44,5 +45,17 @@ class TimedCall {
   std::future<Result> result_;
   std::thread thread_;
 };
+
+/// Destroys whatever owns sources, because closing one calls its driver too. It waits up to 2 s.
+template <class Owner>
+void close_sources(Owner owner) {
+  constexpr base::Seconds timeout{2};
+  try {
+    TimedCall<void> closing([owner = std::move(owner)]() mutable { owner = Owner(); });
+    if (closing.returns_within(timeout)) closing.take();
+  } catch (const std::system_error&) {
+    return;  // Without room for a thread, this one has closed them.
+  }
+}
 
 }  // namespace parajoule::meter

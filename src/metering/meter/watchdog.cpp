@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "metering/meter/timed_call.h"
+
 namespace parajoule::meter {
 namespace {
 
@@ -110,6 +112,15 @@ bool Watchdog::abandon_after(base::Seconds timeout) {
     return began > 0 && watchdog_now() - began >= timeout.count() &&
            calls->began.compare_exchange_strong(began, -began);
   });
+}
+
+void Watchdog::run(const std::function<void()>& work, base::Seconds timeout) {
+  while (true) {
+    TimedCall<void> call(work);
+    do {
+      if (call.returns_within(timeout - call_length())) return call.take();
+    } while (!abandon_after(timeout));
+  }
 }
 
 std::vector<std::string> Watchdog::hung_devices() const {

@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -29,6 +30,13 @@ class Watchdog {
 
   /// Abandons the present call if it has lasted for `timeout`, and returns whether it did.
   bool abandon_after(base::Seconds timeout);
+
+  /// Runs `work`, which reads watched sources, in a thread of its own. Whenever a call lasts for
+  /// `timeout`, that thread is abandoned, and another one begins `work` again. Throws what `work`
+  /// throws, and std::system_error if there is no room for a thread.
+  void run(const std::function<void()>& work, base::Seconds timeout = usual_timeout);
+
+  static constexpr base::Seconds usual_timeout{1};
 
   /// The devices whose abandoned calls have not returned.
   std::vector<std::string> hung_devices() const;

@@ -8,6 +8,8 @@
 
 #include <fmt/format.h>
 
+#include "metering/meter/timed_call.h"
+
 namespace parajoule::regions {
 
 using base::Seconds;
@@ -108,7 +110,7 @@ void Metering::stop() {
   {
     const std::lock_guard lock(exact_mutex_);
     exact_over_ = true;
-    exact_.clear();
+    if (!exact_.empty()) meter::close_sources(std::exchange(exact_, {}));
   }
   {
     const std::lock_guard lock(regions_mutex_);
@@ -333,7 +335,7 @@ void Metering::let_go(Seconds before) {
 void Metering::find_counters() {
   const auto open = std::exchange(open_exact_, nullptr);
   if (!open) return;
-  for (auto& source : open()) {
+  for (auto& source : exact_watchdog_.watch(open())) {
     const energy::Description& description = source->description();
     // Not all of it: a device's limit may have been changed meanwhile.
     const auto same = std::ranges::find_if(descriptions_, [&](const energy::Description& known) {
@@ -352,14 +354,18 @@ void Metering::read_exactly(Region& region) {
   if (exact_over_) return;
   const Seconds begin = now();
   find_counters();
-  for (const Exact& each : exact_) {
-    const Seconds before = now();
-    each.counter->refresh(std::chrono::steady_clock::now());
-    energy::Reading reading = each.counter->read(before);
-    const Seconds age = each.counter->age();
-    const Seconds at = age > Seconds(0) ? now() - age : (before + now()) / 2;
-    region.exact_rows.push_back({each.source, at, std::move(reading)});
-  }
+  const auto read_all = [&] {
+    region.exact_rows.clear();
+    for (const Exact& each : exact_) {
+      const Seconds before = now();
+      each.counter->refresh(std::chrono::steady_clock::now());
+      energy::Reading reading = each.counter->read(before);
+      const Seconds age = each.counter->age();
+      const Seconds at = age > Seconds(0) ? now() - age : (before + now()) / 2;
+      region.exact_rows.push_back({each.source, at, std::move(reading)});
+    }
+  };
+  if (!exact_.empty()) exact_watchdog_.run(read_all);
   region.exact_cost = now() - begin;
 }
 

@@ -47,7 +47,7 @@ class Metering {
   using Sources = std::vector<std::unique_ptr<meter::Source>>;
 
   /// Of `sources` those of energy and power are read. `open_exact` opens the same ones once more,
-  /// to be read in the threads of those who begin and end exact regions; it is called by the first
+  /// to be read while those who begin and end exact regions wait; it is called by the first
   /// of these, and may be none. Throws Error{usage} for a pace that is not.
   Metering(Sources sources, std::function<Sources()> open_exact, const Options& options);
 
@@ -100,7 +100,7 @@ class Metering {
 
   const base::Seconds before_a_region_;
   const base::Seconds sum_after_;
-  /// A counter that is read by whoever begins or ends a region.
+  /// A counter that is read for whoever begins or ends a region.
   struct Exact {
     std::size_t source;  ///< the same as this one of the sampler's
     std::unique_ptr<meter::Source> counter;
@@ -108,6 +108,7 @@ class Metering {
 
   std::mutex exact_mutex_;               ///< guards what follows
   std::function<Sources()> open_exact_;  ///< none once it was called
+  meter::Watchdog exact_watchdog_;
   std::vector<Exact> exact_;
   bool exact_over_ = false;
 

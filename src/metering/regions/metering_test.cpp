@@ -162,6 +162,28 @@ TEST(Metering, AnExactRegionReadsACounterWhoseLimitHasBeenChanged) {
   EXPECT_EQ(exactly.count, 1);
 }
 
+TEST(Metering, AnExactRegionDoesNotWaitForACounterThatHangs) {
+  Reads sampled, exactly;
+  const auto hangs = std::make_shared<std::atomic<bool>>(true);
+  const auto open = [&] {
+    Sources sources = one(meter::made_up(energy::described("GPU 0", Quantity::energy),
+                                         [hangs](Seconds) -> energy::Reading {
+                                           hangs->wait(true);
+                                           return 0.0;
+                                         }));
+    sources.push_back(counter(exactly, Label::measured, "GPU 1"));
+    return sources;
+  };
+  Sources sources = one(counter(sampled));
+  sources.push_back(counter(sampled, Label::measured, "GPU 1"));
+  Metering metering(std::move(sources), open, {.hertz = 1e-4});
+  metering.begin(1, now(), true);
+  EXPECT_TRUE(metering.end(1, now()));
+  EXPECT_EQ(exactly.count, 2);
+  *hangs = false;
+  hangs->notify_all();
+}
+
 TEST(Metering, NothingIsReadAfterStop) {
   Reads sampled;
   Reads exactly;

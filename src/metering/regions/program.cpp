@@ -68,9 +68,11 @@ void Program::start(const meter::Options& sources, double hertz) {
     if (running_ && may_tell()) return;
     if (running_) throw Error(Fault::usage, "the meter is already running: stop it first");
   }
+  // The drivers are loaded by the time of an exact region, so one that is late then hangs.
+  meter::Options again = sources;
+  again.open_timeout = std::min(sources.open_timeout, 2 * sources.gpu_timeout);
   auto metering = std::make_shared<Metering>(
-      meter::open_sources(sources).sources,
-      [sources] { return meter::open_sources(sources).sources; },
+      meter::open_sources(sources).sources, [again] { return meter::open_sources(again).sources; },
       Metering::Options{.hertz = hertz});
   const std::lock_guard lock(mutex_);
   let_go_of_old_ones();
