@@ -89,7 +89,7 @@ def nothing_left(bench):
             return not any(folder.iterdir())
         except FileNotFoundError:
             return False
-    mine = f"parajoule-{os.getuid()}-*"
+    mine = f"parajoule-tasks-{os.getuid()}-*"
     wait_for("no empty folder", lambda: not any(map(is_empty, pathlib.Path("/dev/shm").glob(mine))))
 
 

@@ -16,6 +16,7 @@
 #include "base/fnv.h"
 #include "base/json.h"
 #include "base/plain_file.h"
+#include "metering/store/file_system.h"
 
 namespace parajoule::measure {
 namespace {
@@ -42,6 +43,22 @@ template <class Value>
 std::optional<Value> optional_in(const json& object, const char* key) {
   const auto found = object.find(key);
   return found == object.end() ? std::nullopt : std::optional(found->get<Value>());
+}
+
+std::string gathering_prefix() { return fmt::format("parajoule-tasks-{}-", getuid()); }
+
+/// Returns the folder with a shared lock; none if another process has removed it meanwhile.
+base::Descriptor make_shared_folder(const path& name) {
+  if (mkdir(name.c_str(), 0700) != 0 && errno != EEXIST) throw unusable(name, errno);
+  base::Descriptor folder(open(name.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+  if (folder < 0 && errno == ENOENT) return folder;
+  struct stat status {};
+  if (folder < 0 || fstat(folder, &status) != 0) throw unusable(name, errno);
+  if (status.st_uid != getuid() || (status.st_mode & 077) != 0) throw unusable(name, EPERM);
+  while (flock(folder, LOCK_SH) != 0)
+    if (errno != EINTR) throw unusable(name, errno);
+  if (fstat(folder, &status) == 0 && status.st_nlink == 0) folder.close();
+  return folder;
 }
 
 }  // namespace
@@ -102,12 +119,16 @@ void wait_until_free(const path& name) {
 
 Gathering::Gathering(const std::string& job, const std::string& boot_id, const path& memory)
     : folder_(memory /
-              fmt::format("parajoule-{}-{:016x}", getuid(), base::fnv1a(boot_id + "\n" + job))) {
-  if (mkdir(folder_.c_str(), 0700) != 0 && errno != EEXIST) throw unusable(folder_, errno);
-  struct stat status {};
-  if (lstat(folder_.c_str(), &status) != 0) throw unusable(folder_, errno);
-  if (!S_ISDIR(status.st_mode) || status.st_uid != getuid() || (status.st_mode & 077) != 0)
-    throw unusable(folder_, EPERM);
+              fmt::format("{}{:016x}", gathering_prefix(), base::fnv1a(boot_id + "\n" + job))) {
+  constexpr int most_tries = 100;
+  for (int tries = 0; tries < most_tries && !folder_lock_; ++tries)
+    if (base::Descriptor lock = make_shared_folder(folder_); lock >= 0)
+      folder_lock_ = std::make_shared<base::Descriptor>(std::move(lock));
+  if (!folder_lock_) throw unusable(folder_, ENOENT);
+}
+
+void remove_abandoned_gatherings(const path& memory) {
+  store::remove_unlocked_folders(memory, gathering_prefix());
 }
 
 Lock Gathering::enter(const Page& page) const {

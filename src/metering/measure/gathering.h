@@ -99,7 +99,11 @@ class Gathering {
   std::filesystem::path reachable(const std::filesystem::path& file) const;
 
   std::filesystem::path folder_;
+  std::shared_ptr<base::Descriptor> folder_lock_;  ///< shows that the folder is in use
   mutable std::map<std::filesystem::path, std::shared_ptr<base::Descriptor>> kept_open_;
 };
+
+/// Removes this user's folders whose tasks were all killed.
+void remove_abandoned_gatherings(const std::filesystem::path& memory = "/dev/shm");
 
 }  // namespace parajoule::measure

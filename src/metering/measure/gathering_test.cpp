@@ -146,5 +146,13 @@ TEST_F(InAFolder, ALockIsHeldByOne) {
   EXPECT_TRUE(Lock::take(file));
 }
 
+TEST_F(InAFolder, OneThatNobodyUsesIsRemoved) {
+  const Gathering used = gathering();
+  const std::filesystem::path abandoned = gathering("killed").folder();
+  std::ofstream(abandoned / "task.0") << "";
+  remove_abandoned_gatherings(folder_.path());
+  EXPECT_THAT(folder_.names(), ElementsAre(used.folder().filename()));
+}
+
 }  // namespace gathering_test
 }  // namespace parajoule::measure

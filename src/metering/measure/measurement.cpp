@@ -163,15 +163,21 @@ std::optional<Gathering> gathering_of(const Link& link, std::string& why) {
   return {};
 }
 
+struct EarlyFolders {
+  std::optional<Gathering> gathering = {};
+  lines::RegionFiles regions = {};
+};
+
 /// The command does not wait for a slow disk. If it starts before the options are read, it must
 /// already have its folders, or its phases would be lost for the whole run.
-Measurement read_options(const Request& request, const Link& link, lines::RegionFiles& regions) {
+Measurement read_options(const Request& request, const Link& link, EarlyFolders& folders) {
   constexpr Seconds patience{2};
   link.begin_stage("reading the files that the options name");
   meter::TimedCall<Measurement> reading(request.read_options);
   if (reading.returns_within(patience)) return reading.take();
   std::string why;
-  const auto gathering = gathering_of(link, why);
+  auto& [gathering, regions] = folders;
+  gathering = gathering_of(link, why);
   std::error_code failed;
   if (gathering)
     std::filesystem::create_directory(gathering->regions(), failed);
@@ -203,8 +209,9 @@ Outcome run_alone_or_together(const Guarded& wanted, lines::RegionFiles regions)
 }  // namespace
 
 Outcome run(const Request& request, Link& link) {
-  lines::RegionFiles early_regions;
-  const Measurement measurement = read_options(request, link, early_regions);
+  remove_abandoned_gatherings();
+  EarlyFolders early;
+  const Measurement measurement = read_options(request, link, early);
   link.delay_start(measurement.idle);
   link.begin_stage("asking for the GPUs' power limits");
   saver::CapGuard guard({.cap = measurement.power_cap,
@@ -212,7 +219,7 @@ Outcome run(const Request& request, Link& link) {
                          .command = measurement.limit_command,
                          .job_root = link.front.process},
                         measurement.meter.sources);
-  Outcome outcome = run_alone_or_together({measurement, guard, link}, std::move(early_regions));
+  Outcome outcome = run_alone_or_together({measurement, guard, link}, std::move(early.regions));
   link.begin_stage(restoring_limits, limits_stall_timeout);
   for (std::string& trouble : guard.end()) outcome.troubles.push_back(std::move(trouble));
   return outcome;
