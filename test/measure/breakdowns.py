@@ -329,8 +329,18 @@ def late_driver(bench: Bench) -> None:
     node.mend()
     time.sleep(3)
     node.touch("end")
-    assert "of the command were not metered" in said(process, 3)
+    assert "of the command were not metered by NVIDIA NVML" in said(process, 3)
     assert gpu_joules(bench, "GPU 1")[0] > 0
+    assert not json.loads((bench.folder / "out.json").read_text())["totals"]["modelled"]["partial"]
+
+
+def hung_driver(bench: Bench) -> None:
+    """A command ends while the driver still hangs. The other sources have all its time."""
+    node = Node(bench)
+    node.touch("hangs/driver")
+    text = said(bench.start(["sleep", "2"], ["--json", "out.json"], environment=node.environment), 0)
+    assert re.search("not metered .*NVIDIA", text) and "were not metered" not in text, text
+    assert not json.loads((bench.folder / "out.json").read_text())["totals"]["modelled"]["partial"]
 
 
 def late_options(bench: Bench) -> None:
@@ -421,5 +431,5 @@ def serves_hung_gpu(bench: Bench) -> None:
 
 CASES = {case.__name__: case for case in (
     seeded_breakdowns, full_log, signal_to_each, killed_metering, summary_without_memory,
-    many_seeded_breakdowns, hung_gpu_at_start, hung_gpu_later, late_driver, late_options, hung_disk, long_summary,
-    hung_guard, serves_hung_gpu)}
+    many_seeded_breakdowns, hung_gpu_at_start, hung_gpu_later, late_driver, hung_driver, late_options,
+    hung_disk, long_summary, hung_guard, serves_hung_gpu)}

@@ -97,7 +97,13 @@ class Keeping {
   Kept to_the_end() {
     wait_for_tasks(task_, gathering_);
     NodeMeter::Options options = wanted_.meter;
-    add_what_tasks_use(gathering_.pages(), options.sources);
+    const std::vector<Page> pages = gathering_.pages();
+    add_what_tasks_use(pages, options.sources);
+    // The first node's part is number 0, whichever task has started its keeper. A task that has
+    // begun may have given its number to an earlier keeper.
+    const auto waiting = std::ranges::find_if(pages, [](const Page& page) { return !page.begin; });
+    if (options.record.part && waiting != pages.end()) options.record.part->node = waiting->rank;
+    options.has_job_ended = [this] { return std::ranges::none_of(gathering_.files(), held); };
     const meter::Options metered = options.sources;
     std::optional<saver::CapGuard> guard;  // is forked before the meter has threads
     std::vector<meter::VisibleGpu> gpus;

@@ -74,15 +74,18 @@ class Run {
 
   /// A cap must be lifted in time even if the records' disk hangs from the start.
   std::unique_ptr<NodeMeter> open_meter(NodeMeter::Options options) {
-    const auto open = [options = std::move(options)] {
-      return std::make_unique<NodeMeter>(options);
-    };
-    if (!wanted_.power_cap) return open();
+    if (!wanted_.power_cap) {
+      options.has_job_ended = [this] { return link_.command().end.has_value(); };
+      return std::make_unique<NodeMeter>(std::move(options));
+    }
     constexpr Seconds between_looks{0.05};
-    meter::TimedCall<std::unique_ptr<NodeMeter>> opening(open);
-    for (bool is_lifted = false; !is_lifted && !opening.returns_within(between_looks);) {
-      is_lifted = follower_.is_told_to_end() || link_.command().end;
-      if (is_lifted) guard_.lift_cap();
+    options.has_job_ended = [this] { return has_ended_.load(); };
+    meter::TimedCall<std::unique_ptr<NodeMeter>> opening(
+        [options = std::move(options)] { return std::make_unique<NodeMeter>(options); });
+    for (bool is_lifted = false; !has_ended_ && !opening.returns_within(between_looks);) {
+      has_ended_ = link_.command().end.has_value();
+      if ((has_ended_ || follower_.is_told_to_end()) && !std::exchange(is_lifted, true))
+        guard_.lift_cap();
     }
     return opening.take();
   }
@@ -145,6 +148,7 @@ class Run {
   const lines::RegionFiles regions_;  ///< It outlives the meter, which reads it.
   std::shared_ptr<meter::JobProcesses> job_ = std::make_shared<meter::JobProcesses>();
   std::atomic<bool> told_to_end_ = false;  ///< The saver's thread reads it.
+  std::atomic<bool> has_ended_ = false;    ///< The thread that opens the meters reads it.
   std::unique_ptr<NodeMeter> meter_;
   Outcome outcome_;
 };

@@ -33,8 +33,9 @@ NodeMeter::NodeMeter(Options options)
       intake_{.given = per_step_in(options.settings),
               .expects_ranks = store::find(options.settings, "torch").has_value()} {
   // A counter that stands still is waited for, and a disk too: both at once.
-  auto opening =
-      std::async(std::launch::async, [&options] { return meter::open_sources(options.sources); });
+  auto opening = std::async(std::launch::async, [&options] {
+    return meter::open_sources(options.sources, {options.hertz, options.has_job_ended});
+  });
   open_record(options.record);
   record_->add(this_node(own_node));
   if (!store::find(options.settings, continues_key))
@@ -45,6 +46,8 @@ NodeMeter::NodeMeter(Options options)
   add({"clock", fmt::format("{}", base::Seconds(start().time_since_epoch()).count()), "record"});
   meter::Opened opened = opening.get();
   tell(opened);
+  add_early_rows(opened.early_rows);
+  late_families_ = std::move(opened.late_families);
   load_.emplace(options.sources, opened);
   sampler_ = std::make_unique<meter::Sampler>(
       std::move(opened.sources),
@@ -60,7 +63,18 @@ NodeMeter::NodeMeter(Options options)
                                   },
                               .sink_is = meter::Sampler::Pace::quick,
                               .start = start()});
-  first_reading_ = start().time_since_epoch() + now();
+  first_reading_ = all_read_from_ = start().time_since_epoch() + now();
+  for (const energy::Row& row : opened.early_rows)
+    first_reading_ = std::min(first_reading_, row.at);
+}
+
+void NodeMeter::add_early_rows(std::span<const energy::Row> rows) {
+  std::vector<store::Reading> readings;
+  for (energy::Row row : rows) {
+    row.at -= start().time_since_epoch();
+    if (row.at >= base::Seconds(0)) readings.push_back(row_of(row, 0));
+  }
+  attempt([&] { record_->add(std::span<const store::Reading>(readings)); });
 }
 
 NodeMeter::~NodeMeter() { record_->collect_from({}); }
@@ -116,6 +130,12 @@ void NodeMeter::add_command(energy::Span span) {
          fmt::format("the first {:.1f} s of the command were not metered, because a meter or the "
                      "records' disk was slow to answer",
                      (std::min(first_reading_, span.end) - span.begin).count()));
+  if (span.begin < all_read_from_ && !late_families_.empty())
+    note(store::Severity::warning,
+         fmt::format("the first {:.1f} s of the command were not metered by {}, which was slow to "
+                     "answer",
+                     (std::min(all_read_from_, span.end) - span.begin).count(),
+                     fmt::join(late_families_, " and ")));
 }
 
 void NodeMeter::begin_command(base::Seconds at) {

@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <filesystem>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -32,6 +33,8 @@ class NodeMeter {
     store::Record::Options record = {};
     std::vector<store::Setting> settings = {};
     std::vector<std::filesystem::path> wall = {};  ///< files of wall meters, read at the end
+    /// Another thread asks this while the constructor waits for a meter that is late.
+    std::function<bool()> has_job_ended = {};
   };
 
   /// Where the folder of records cannot be written, the record is made in the folder of temporary
@@ -74,6 +77,7 @@ class NodeMeter {
  private:
   void open_record(store::Record::Options options);
   void tell(const meter::Opened& opened);
+  void add_early_rows(std::span<const energy::Row> rows);
   base::Seconds in_record(base::Seconds moment) const;
   void add(std::string_view name, energy::Span span);
   void join(const std::filesystem::path& file);
@@ -87,6 +91,8 @@ class NodeMeter {
   std::optional<meter::CpuLoad> load_;
   base::Seconds own_cpu_at_begin_{0};
   base::Seconds first_reading_{0};  ///< on CLOCK_MONOTONIC
+  base::Seconds all_read_from_{0};  ///< the same for `late_families_`
+  std::vector<std::string> late_families_;
 
   std::unique_ptr<store::Record> record_;
   std::vector<std::string> troubles_;

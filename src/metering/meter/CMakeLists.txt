@@ -7,7 +7,7 @@ part(meter
         machine.cpp memory_modules.cpp model.cpp nvml.cpp nvml_library.cpp observe.cpp open.cpp
         perf_counter.cpp poll.cpp processor_time.cpp processors.cpp rapl.cpp rapl_counters.cpp
         rapl_perf.cpp rapl_zones.cpp redfish.cpp redfish_answer.cpp sampler.cpp
-        sweep.cpp watchdog.cpp
+        sweep.cpp watchdog.cpp early_sampler.cpp
         amd.cpp amd_dies.cpp amd_library.cpp amd_smi.cpp amd_visible.cpp asked.cpp gpu_timing.cpp
         modules.cpp nvml_field.cpp outlet.cpp redfish_controller.cpp rocm_smi.cpp
         snmp.cpp turns.cpp power_cap.cpp limit_command.cpp job_processes.cpp nvml_processes.cpp

@@ -13,6 +13,7 @@
 #include "base/error.h"
 #include "metering/meter/amd.h"
 #include "metering/meter/control_group.h"
+#include "metering/meter/early_sampler.h"
 #include "metering/meter/families.h"
 #include "metering/meter/kernel_file.h"
 #include "metering/meter/model.h"
@@ -24,6 +25,9 @@ namespace parajoule::meter {
 namespace {
 
 void append(Opened& all, Opened more) {
+  for (energy::Row& row : more.early_rows)
+    all.early_rows.emplace_back(std::move(row)).source += all.sources.size();
+  std::ranges::move(more.late_families, std::back_inserter(all.late_families));
   std::ranges::move(more.sources, std::back_inserter(all.sources));
   std::ranges::move(more.unavailable, std::back_inserter(all.unavailable));
 }
@@ -78,9 +82,25 @@ bool shared(const Options& options) {
          std::min(own, processor_limit(options).value_or(own)) < double(numbers_of(*online).size());
 }
 
+/// What the models need not stand in for.
+struct Metered {
+  std::optional<std::string> cores = {};  ///< their device
+  bool memory = false;
+  bool operator==(const Metered&) const = default;
+};
+
+Metered metered_by(std::span<const OpenedFamily> families) {
+  Metered found;
+  for (const OpenedFamily& family : families) {
+    if (!found.cores) found.cores = processors_in(family.opened.sources);
+    found.memory = found.memory || metered(family.opened.sources, "memory");
+  }
+  return found;
+}
+
 /// Models of what nothing here meters, and of the run's part of what it shares.
-Opened open_models(const Options& options, const std::optional<std::string>& cores,
-                   bool memory_metered) {
+Opened open_models(const Options& options, const Metered& meters) {
+  const auto& [cores, memory_metered] = meters;
   Opened opened;
   const bool part = cores && shared(options);
   if (cores && !part && memory_metered) return opened;
@@ -97,6 +117,76 @@ Opened open_models(const Options& options, const std::optional<std::string>& cor
   return opened;
 }
 
+class FamilyOpening {
+ public:
+  FamilyOpening(const Options& options, const ImpatientJob* job)
+      : options_(options),
+        job_(job),
+        steps_(
+            families().size(), [options](std::size_t i) { return families()[i].open(options); },
+            std::min(options.gpu_timeout, options.open_timeout)) {}
+
+  std::vector<OpenedFamily> result() && {
+    std::vector<std::size_t> late;
+    for (std::size_t i = 0; i < families().size(); ++i) {
+      const Family& family = families()[i];
+      all_.push_back({family.name, family.reads, family.met_devices, {}});
+      if (steps_.has_returned(i))
+        all_.back().opened = steps_.take(i);
+      else
+        late.push_back(i);
+    }
+    const Metered at_first = metered_by(all_);
+    all_.push_back({"model", "/proc/stat, /proc/meminfo", true, open_models(options_, at_first)});
+    if (!late.empty()) await_families(late);
+    const Metered meters = metered_by(std::span(all_).first(families().size()));
+    Opened& models = all_.back().opened;
+    if (meters != at_first) models = open_models(options_, meters);
+    if ((!meters.cores || !meters.memory) && !models.sources.empty())
+      for (std::size_t i = 0; i < families().size(); ++i)
+        for (Unavailable& missing : all_[i].opened.unavailable)
+          missing.modelled = families()[i].modelled;
+    relate(all_);
+    return std::move(all_);
+  }
+
+ private:
+  void await_families(std::span<const std::size_t> late) {
+    std::optional<EarlySampler> sampler;
+    if (job_) sampler.emplace(all_, job_->hertz);
+    for (const std::size_t i : late) all_[i].opened = await_family(i);
+    if (sampler) sampler->hand_over(all_);
+  }
+
+  Opened await_family(std::size_t i) {
+    constexpr base::Seconds between_looks{0.05};
+    const std::string name(families()[i].name);
+    while (!steps_.has_returned(i, between_looks)) {
+      const base::Seconds waited = std::chrono::steady_clock::now() - begin_;
+      if (waited >= options_.open_timeout) return {{}, {hung(name, options_.open_timeout)}};
+      if (job_ && job_->has_ended && job_->has_ended())
+        return {{}, {hung(name, std::chrono::floor<std::chrono::seconds>(waited))}};
+    }
+    Opened opened = steps_.take(i);
+    if (!opened.sources.empty()) opened.late_families = {name};
+    return opened;
+  }
+
+  const Options& options_;
+  const ImpatientJob* job_;
+  const std::chrono::steady_clock::time_point begin_ = std::chrono::steady_clock::now();
+  TimedSteps<Opened> steps_;
+  std::vector<OpenedFamily> all_;  ///< the model last
+};
+
+Opened all_sources(std::vector<OpenedFamily> families, const Options& options) {
+  Opened all;
+  for (OpenedFamily& family : families) append(all, std::move(family.opened));
+  if (!options.periods.empty())
+    all.periods = take_periods(all.sources, found_periods(options.periods));
+  return all;
+}
+
 }  // namespace
 
 Unavailable hung(std::string what, base::Seconds timeout) {
@@ -108,37 +198,13 @@ Unavailable hung(std::string what, base::Seconds timeout) {
 }
 
 std::vector<OpenedFamily> open_families(const Options& options) {
-  std::vector<OpenedFamily> all;
-  std::optional<std::string> cores;
-  bool memory = false;
-  TimedSteps<Opened> opening(
-      families().size(), [options](std::size_t i) { return families()[i].open(options); },
-      options.open_timeout);
-  for (std::size_t i = 0; i < families().size(); ++i) {
-    const Family& family = families()[i];
-    Opened opened = opening.has_returned(i)
-                        ? opening.take(i)
-                        : Opened{{}, {hung(std::string(family.name), options.open_timeout)}};
-    if (!cores) cores = processors_in(opened.sources);
-    memory = memory || metered(opened.sources, "memory");
-    all.push_back({family.name, family.reads, family.met_devices, std::move(opened)});
-  }
-  Opened models = open_models(options, cores, memory);
-  if ((!cores || !memory) && !models.sources.empty())
-    for (std::size_t i = 0; i < all.size(); ++i)
-      for (Unavailable& missing : all[i].opened.unavailable)
-        missing.modelled = families()[i].modelled;
-  all.push_back({"model", "/proc/stat, /proc/meminfo", true, std::move(models)});
-  relate(all);
-  return all;
+  return FamilyOpening(options, nullptr).result();
 }
 
-Opened open_sources(const Options& options) {
-  Opened all;
-  for (OpenedFamily& family : open_families(options)) append(all, std::move(family.opened));
-  if (!options.periods.empty())
-    all.periods = take_periods(all.sources, found_periods(options.periods));
-  return all;
+Opened open_sources(const Options& options) { return all_sources(open_families(options), options); }
+
+Opened open_sources(const Options& options, const ImpatientJob& job) {
+  return all_sources(FamilyOpening(options, &job).result(), options);
 }
 
 GpuVariables own_gpu_variables() {

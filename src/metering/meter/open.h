@@ -4,6 +4,7 @@
 // in made-up trees and libraries.
 
 #include <filesystem>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -46,6 +47,9 @@ struct Opened {
   std::vector<std::unique_ptr<Source>> sources;
   std::vector<Unavailable> unavailable;
   std::vector<TakenPeriod> periods = {};  ///< that were found earlier and taken from there
+  /// Readings that were taken while a family was late. Their moments are of CLOCK_MONOTONIC.
+  std::vector<energy::Row> early_rows = {};
+  std::vector<std::string> late_families = {};  ///< that have sources in the end
 };
 
 /// What one family of meters, or the model, has on this machine.
@@ -135,6 +139,15 @@ struct Options {
 /// All that can be read on this machine, and what cannot with its reason. What has no meter gets a
 /// model that says so. Opened by one process a node, whatever the number of ranks: its owner.
 Opened open_sources(const Options& options = {});
+
+/// A job that begins without waiting for its meters.
+struct ImpatientJob {
+  double hertz;
+  std::function<bool()> has_ended;  ///< A late family is then given up.
+};
+
+/// The same for such a job. While a family is late, the others are read into `early_rows`.
+Opened open_sources(const Options& options, const ImpatientJob& job);
 
 /// The same, each family apart, the model last.
 std::vector<OpenedFamily> open_families(const Options& options = {});

@@ -5,6 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "metering/meter/observe.h"
 #include "metering/meter/sampler.h"
 #include "metering/meter/turns.h"
 #include "metering/testing/made_up_source.h"
@@ -101,6 +102,50 @@ TEST_F(HungDevice, DoesNotKeepTheLastRoundFromTheOthersIfItHasAThreadOfItsOwn) {
   sampler->stop();
   EXPECT_GT(healthy_reads, before);
   hangs = false;
+}
+
+TEST_F(HungDevice, StopsNoOtherSlowCounter) {
+  auto all = sources(energy::Quantity::energy);
+  all.back() = made_up(energy::described("healthy", energy::Quantity::energy),
+                       [device = device](Seconds) { return double(++device->healthy_reads); });
+  read_counters_apart(all, Seconds(0.001));
+  start(std::move(all));
+  hangs = true;
+  wait_until([&] { return hung_calls > 0; });
+  wait_until([&, before = healthy_reads.load()] { return healthy_reads > before + 5; });
+  hangs = false;
+}
+
+TEST_F(HungDevice, FailsUnderObservationWhileTheOthersAreRead) {
+  hangs = true;
+  const auto found = observe(sources(energy::Quantity::power), Seconds(0.01));
+  EXPECT_THAT(found.at(0).gap.value_or(""), HasSubstr("no answer for"));
+  EXPECT_EQ(found.at(1).failed, found.at(1).reads);
+  EXPECT_GE(found.at(2).reads, 2U);
+  EXPECT_EQ(found.at(2).failed, 0U);
+}
+
+TEST_F(HungDevice, KeepsNoOtherFamilyFromBeingReadNorAJobFromEnding) {
+  const MadeUpTree tree;
+  const std::filesystem::path zone = "sys/class/powercap/intel-rapl:0";
+  tree.zone(zone, "package-0", 1);
+  tree.write("dev/ipmi0", "");
+  Options options = tree.options();
+  options.gpu_timeout = Seconds(0.2);
+  options.open_timeout = Seconds(1000);
+  options.patience.reset();
+  hangs = true;
+  options.ipmi = [device = device](const auto&...) -> IpmiOpener::result_type {
+    wait_until([&] { return !device->hangs; });
+    throw std::runtime_error("too late");
+  };
+  int looks = 0;
+  const Opened opened = open_sources(options, {100, [&] { return ++looks > 20; }});
+  const auto is_of_package = [&](const energy::Row& row) {
+    return opened.sources.at(row.source)->description().device == "package-0";
+  };
+  EXPECT_GE(std::ranges::count_if(opened.early_rows, is_of_package), 2);
+  EXPECT_THAT(opened.unavailable, testing::Contains(testing::Field(&Unavailable::hangs, true)));
 }
 
 TEST_F(HungDevice, IsNamedIfItsFamilyCannotBeOpened) {
