@@ -8,7 +8,6 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <sqlite3.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -38,11 +37,7 @@ std::string image_of(const Database& database, const WholeRun& run) {
     insert(database, run.phases);
     insert(database, run.epochs);
     insert(database, run.notes);
-    sqlite3_int64 size = 0;
-    const std::unique_ptr<unsigned char, void (*)(void*)> bytes(
-        sqlite3_serialize(database.handle(), "main", &size, 0), sqlite3_free);
-    if (!bytes) throw std::bad_alloc();
-    std::string image(reinterpret_cast<const char*>(bytes.get()), std::size_t(size));
+    std::string image = database.image();
     database.roll_back();
     return image;
   } catch (...) {

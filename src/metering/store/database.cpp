@@ -5,13 +5,16 @@
 #include <cmath>
 #include <cstring>
 #include <limits>
+#include <memory>
 #include <utility>
 
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <sqlite3.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/descriptor.h"
 #include "metering/store/file_name.h"
 
 namespace parajoule::store {
@@ -42,16 +45,19 @@ std::string reason(sqlite3* handle, int code) {
   return sqlite3_errstr(code);
 }
 
+DatabaseError no_room(const std::string& file, const std::string& why) {
+  return {base::Fault::environment,
+          fmt::format("cannot write the record '{}': {}; make room there, or keep records "
+                      "elsewhere with the key `records` or PARAJOULE_RECORDS",
+                      file, why),
+          SQLITE_FULL};
+}
+
 DatabaseError writing_failed(const std::string& file, sqlite3* handle, int code) {
   using base::Fault;
   const int system = system_error(handle, code);
   const std::string why = reason(handle, code);
-  if (out_of_space(code, system))
-    return {Fault::environment,
-            fmt::format("cannot write the record '{}': {}; make room there, or keep records "
-                        "elsewhere with the key `records` or PARAJOULE_RECORDS",
-                        file, code == SQLITE_FULL ? "no space left" : why),
-            SQLITE_FULL};
+  if (out_of_space(code, system)) return no_room(file, code == SQLITE_FULL ? "no space left" : why);
   if (code == SQLITE_BUSY || code == SQLITE_LOCKED)
     return {Fault::environment,
             fmt::format("cannot write the record '{}': another process has locked it; end it, or "
@@ -89,22 +95,26 @@ DatabaseError reading_failed(const std::string& file, sqlite3* handle, int code)
 }
 
 bool is_temporary(const std::filesystem::path& file) {
+  struct stat own {};
+  if (stat(file.parent_path().c_str(), &own) != 0) return false;
   return std::ranges::any_of(temporary_folders(), [&](const std::filesystem::path& folder) {
-    std::error_code missing;
-    return std::filesystem::equivalent(folder, file.parent_path(), missing);
+    struct stat other {};
+    return stat(folder.c_str(), &other) == 0 && other.st_dev == own.st_dev &&
+           other.st_ino == own.st_ino;
   });
 }
 
 /// All users can look into a temporary folder. SQLite gives its journals the mode of this file.
-void make_file(const std::filesystem::path& file) {
+void make_file(const std::filesystem::path& file, std::string_view image) {
   const mode_t mode = is_temporary(file) ? 0600 : 0666;
-  const int made = ::open(file.c_str(), O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, mode);
-  if (made < 0)
-    throw DatabaseError(
-        base::Fault::environment,
-        fmt::format("cannot make the record '{}': {}", file.string(), strerror(errno)),
-        errno == EEXIST ? SQLITE_CONSTRAINT : SQLITE_CANTOPEN);
-  ::close(made);
+  const base::Descriptor made(::open(file.c_str(), O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, mode));
+  if (made >= 0 && base::write_all(made, image)) return;
+  const int code = errno;
+  if (made >= 0) unlink(file.c_str());
+  if (out_of_space(SQLITE_OK, code)) throw no_room(file, strerror(code));
+  throw DatabaseError(base::Fault::environment,
+                      fmt::format("cannot make the record '{}': {}", file.string(), strerror(code)),
+                      code == EEXIST ? SQLITE_CONSTRAINT : SQLITE_CANTOPEN);
 }
 
 bool writes(Database::Access access) {
@@ -138,7 +148,7 @@ bool DatabaseError::busy() const { return code == SQLITE_BUSY || code == SQLITE_
 
 Database::Database(const std::filesystem::path& file, const Options& options)
     : called_(options.called.empty() ? file : options.called), access_(options.access) {
-  if (access_ == Access::create) make_file(file);
+  if (access_ == Access::create) make_file(file, options.image);
   const int flags = (writes(access_) ? SQLITE_OPEN_READWRITE : SQLITE_OPEN_READONLY) |
                     SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE | SQLITE_OPEN_URI;
   const std::string name = access_ == Access::memory  ? ":memory:"
@@ -182,6 +192,23 @@ std::string Database::text(std::string_view sql) const {
   return value;
 }
 
+std::string Database::image() const {
+  sqlite3_int64 size = 0;
+  const std::unique_ptr<unsigned char, void (*)(void*)> bytes(
+      sqlite3_serialize(handle_, "main", &size, 0), sqlite3_free);
+  if (!bytes) throw std::bad_alloc();
+  return {reinterpret_cast<const char*>(bytes.get()), std::size_t(size)};
+}
+
+// Bytes 18 and 19 are 2 in a file with a write-ahead log (sqlite.org/fileformat2.html, 1.3).
+void use_log_in(std::string& image) { image.at(18) = image.at(19) = 2; }
+
+void remove_database(const std::filesystem::path& file) {
+  std::error_code nothing;
+  for (const char* end : {"", "-wal", "-shm", "-journal"})
+    std::filesystem::remove(file.string() + end, nothing);
+}
+
 void Database::set(AtClose action) const {
   sqlite3_db_config(handle_, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, int(action == AtClose::keep_log),
                     nullptr);
@@ -197,6 +224,8 @@ std::uint32_t Database::change_counter() const {
   if (file && file->pMethods) file->pMethods->xRead(file, &counter, sizeof counter, 24);
   return counter;
 }
+
+int Database::changes() const { return sqlite3_total_changes(handle_); }
 
 void Database::roll_back() const noexcept {
   if (!sqlite3_get_autocommit(handle_))

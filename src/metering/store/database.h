@@ -50,10 +50,8 @@ class Statement {
   void bind(int place, const std::string& value) { bind(place, std::string_view(value)); }
   void bind(int place, base::Seconds value) { bind(place, value.count()); }
   template <class Word>
-    requires std::is_enum_v<Word>
-  void bind(int place, Word value) {
-    bind(place, text_of(value));
-  }
+  requires std::is_enum_v<Word>
+  void bind(int place, Word value) { bind(place, text_of(value)); }
   template <class Value>
   void bind(int place, const std::optional<Value>& value) {
     if (value) return bind(place, *value);
@@ -74,7 +72,7 @@ class Statement {
   void read(int column, std::string& value) const;
   void read(int column, base::Seconds& value) const;
   template <class Word>
-    requires std::is_enum_v<Word>
+  requires std::is_enum_v<Word>
   void read(int column, Word& value) const {
     std::string text;
     read(column, text);
@@ -111,6 +109,7 @@ class Database {
   struct Options {
     Access access;
     std::filesystem::path called = {};  ///< how errors name the file; empty: by its path
+    std::string_view image = {};        ///< the bytes with which `create` fills the file
   };
 
   Database(const std::filesystem::path& file, const Options& options);
@@ -122,12 +121,18 @@ class Database {
   std::int64_t whole(std::string_view sql) const;  ///< first column of the first row
   std::string text(std::string_view sql) const;
 
+  /// Returns the bytes of a file with the same content.
+  std::string image() const;
+
   /// The last connection to a file usually moves the write-ahead log into it when it closes.
   enum class AtClose : std::uint8_t { keep_log, checkpoint };
   void set(AtClose action) const;
 
   /// Returns the number that each commit with a rollback journal raises, as the file has it now.
   std::uint32_t change_counter() const;
+
+  /// Returns a number that changes whenever this connection changes a row.
+  int changes() const;
 
   /// Undoes a transaction that failed in the middle; nothing if there is none.
   void roll_back() const noexcept;
@@ -143,5 +148,11 @@ class Database {
   Access access_;
   sqlite3* handle_ = nullptr;
 };
+
+/// Makes an image that of a file with a write-ahead log.
+void use_log_in(std::string& image);
+
+/// Removes a database's file, and those that SQLite keeps beside it.
+void remove_database(const std::filesystem::path& file);
 
 }  // namespace parajoule::store

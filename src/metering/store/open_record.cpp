@@ -103,7 +103,7 @@ OpenRecord::OpenRecord(const path& given, const std::function<FileSystem(const p
   // under it would destroy it.
   const bool is_local = !left || on(file.parent_path()).shared_memory;
   const bool here = left && may_change(file) && is_local;
-  if (!is_local && uses_log(file) && holds_something(beside(file, "-wal"))) {
+  if (!is_local && uses_log(file) && access(beside(file, "-wal").c_str(), F_OK) == 0) {
     unlocked_ = file;
     return;
   }

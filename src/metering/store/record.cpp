@@ -4,7 +4,9 @@
 #include <iterator>
 #include <utility>
 
+#include <fcntl.h>
 #include <fmt/format.h>
+#include <sys/stat.h>
 
 #include "base/environment.h"
 #include "base/error.h"
@@ -34,6 +36,18 @@ void drop_replaced(std::vector<Setting>& settings) {
   std::ranges::reverse(settings);
   std::erase_if(settings, [&](const Setting& setting) { return !keys.insert(setting.key).second; });
   std::ranges::reverse(settings);
+}
+
+Note loss_note(const std::exception_ptr& loss, base::Seconds now) {
+  std::string why = "out of memory";
+  try {
+    std::rethrow_exception(loss);
+  } catch (const std::exception& error) {
+    if (!dynamic_cast<const std::bad_alloc*>(&error)) why = error.what();
+  }
+  return {.seconds = now,
+          .severity = Severity::warning,
+          .text = "regions, steps or readings may be missing: " + why};
 }
 
 }  // namespace
@@ -77,44 +91,45 @@ Record::Record(const Options& options)
   writer_ = std::thread([this, period = options.write_every] { write_regularly(period); });
 }
 
+// Thousands of nodes may start at once, so the file is made in memory and written in one go.
 void Record::open(const FileSystem& on) {
+  add_remarks(on);
+  std::string image = first_image();
+  if (on.shared_memory || !on.locks) use_log_in(image);
   database_ = std::make_unique<Database>(
-      written_to_, Database::Options{.access = Database::Access::create, .called = path_});
+      written_to_,
+      Database::Options{.access = Database::Access::create, .called = path_, .image = image});
   try {
-    choose_journal(on);
-    database_->run(fmt::format("BEGIN; {}", schema));
-    insert<Run>(*database_, std::span(&run_, 1));
-    const Setting process{.key = "process", .value = this_process(), .origin = "record"};
-    insert<Setting>(*database_, std::span(&process, 1));
-    for (const std::string& remark : remarks_) {
-      const Note note{.seconds = now(), .severity = Severity::note, .text = remark};
-      insert<Note>(*database_, std::span(&note, 1));
-    }
-    database_->run("COMMIT");
+    database_->run(fmt::format(
+        "PRAGMA synchronous = NORMAL; PRAGMA foreign_keys = ON; PRAGMA wal_autocheckpoint = {}",
+        log_pages));
   } catch (...) {
     database_.reset();
-    std::error_code nothing;
-    for (const char* end : {"", "-wal", "-shm", "-journal"})
-      std::filesystem::remove(written_to_.string() + end, nothing);
+    remove_database(written_to_);
     throw;
   }
 }
 
-void Record::choose_journal(const FileSystem& on) {
-  // Nothing is lost yet if the machine fails while the file is made: no waiting for the disk.
-  database_->run("PRAGMA synchronous = OFF");
-  const bool log = on.shared_memory || !on.locks;
-  const std::string journal =
-      database_->text(log ? "PRAGMA journal_mode = WAL" : "PRAGMA journal_mode = DELETE");
-  database_->run(fmt::format(
-      "PRAGMA synchronous = NORMAL; PRAGMA foreign_keys = ON; PRAGMA wal_autocheckpoint = {}",
-      log_pages));
+std::string Record::first_image() const {
+  const Database draft(path_, {.access = Database::Access::memory});
+  draft.run(schema);
+  insert<Run>(draft, std::span(&run_, 1));
+  const Setting process{.key = "process", .value = this_process(), .origin = "record"};
+  insert<Setting>(draft, std::span(&process, 1));
+  for (const std::string& remark : remarks_) {
+    const Note note{.seconds = now(), .severity = Severity::note, .text = remark};
+    insert<Note>(draft, std::span(&note, 1));
+  }
+  return draft.image();
+}
+
+void Record::add_remarks(const FileSystem& on) {
   if (!on.locks)
     remarks_.push_back(
         fmt::format("file locks do not work in '{}' ({}): the record is written to '{}' and moved "
                     "when the run ends; if the run is killed, it stays there",
                     path_.parent_path().string(), on.name, written_to_.string()));
-  else if (journal != "wal")
+  else if (!on.shared_memory)
     remarks_.push_back(
         fmt::format("'{}' ({}) has no shared memory for a write-ahead log: the "
                     "record is written with a rollback journal",
@@ -235,9 +250,11 @@ std::exception_ptr Record::write_when_due(bool is_last) {
   return failure;
 }
 
-/// Moves the queued and collected rows to those that wait for the disk. Returns `has_more`.
-bool Record::gather(bool is_last) {
+/// Moves the queued and collected rows to those that wait for the disk. Returns `has_more`. Rows
+/// that are under way when this fails are lost, and the next call adds a warning about them.
+bool Record::gather(bool is_last) try {
   Collected collected = collect_ ? collect_(is_last) : Collected();
+  if (loss_ && !has_told_loss_) collected.notes.push_back(loss_note(loss_, now()));
   EachTable<Queues> batch;
   std::int64_t lost = 0;
   {
@@ -248,11 +265,11 @@ bool Record::gather(bool is_last) {
   const auto append = []<class Row>(EachTable<Queues>& queues, std::vector<Row>& rows) {
     std::ranges::move(rows, std::back_inserter(std::get<std::vector<Row>>(queues)));
   };
+  append(batch, collected.notes);
   if (live_) {
     append(batch, collected.settings);
     append(batch, collected.phases);
     append(batch, collected.steps);
-    append(batch, collected.notes);
     auto& [settings, nodes, sources, readings, phases, steps, epochs, notes] = batch;
     if (std::get<std::vector<Note>>(unwritten_).size() >= most_queued_)
       lost += std::ssize(std::exchange(notes, {}));
@@ -265,11 +282,16 @@ bool Record::gather(bool is_last) {
     for (const int process : collected.without_samples) live_->clear_samples(process);
   }
   std::apply([&](auto&... rows) { (append(unwritten_, rows), ...); }, batch);
+  has_told_loss_ = loss_ != nullptr;
   return collected.has_more;
+} catch (...) {
+  loss_ = std::current_exception();
+  throw;
 }
 
 void Record::commit() {
   if (node_sum_) node_sum_->update(run_, *live_);
+  const int changes = database_->changes();
   try {
     database_->run("BEGIN IMMEDIATE");
     const auto& [settings, nodes, sources, readings, phases, steps, epochs, notes] = unwritten_;
@@ -289,6 +311,9 @@ void Record::commit() {
   unwritten_ = {};
   if (live_) live_->committed();
   if (node_sum_) node_sum_->committed();
+  // Other machines know only from the file's time that this writer is alive.
+  if (live_ && database_->changes() == changes)
+    utimensat(AT_FDCWD, written_to_.c_str(), nullptr, 0);
 }
 
 void Record::write_queued() {
@@ -325,7 +350,7 @@ void Record::finish(State state, std::string_view why) {
   }
   wake_.notify_all();
   writer_.join();
-  write_when_due(true);  // What fails here fails again below.
+  write_when_due(true);  // A write that fails here fails again below.
   collect_ = nullptr;
   if (live_) live_->finish();
   std::get<std::vector<Note>>(unwritten_)
@@ -373,9 +398,7 @@ void Record::rescue(const std::filesystem::path& folder) {
   path_ = spare;
   write_last();
   database_.reset();
-  std::error_code nothing;
-  for (const char* end : {"", "-wal", "-shm", "-journal"})
-    std::filesystem::remove(former.string() + end, nothing);
+  remove_database(former);
 }
 
 void Record::write_last() {

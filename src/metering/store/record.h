@@ -69,7 +69,7 @@ class Record {
     std::function<std::string(const Reader&)> summarise = {};
   };
 
-  /// Creates the file with its tables and its `run` row; they are on disk when this returns.
+  /// Creates the file with its tables and its `run` row; others can read them when this returns.
   /// Throws Error{environment} that names the folder if it cannot be made or written to.
   explicit Record(const Options& options);
 
@@ -142,7 +142,8 @@ class Record {
   using Queues = std::tuple<std::vector<Rows>...>;
 
   void open(const FileSystem& on);
-  void choose_journal(const FileSystem& on);
+  void add_remarks(const FileSystem& on);
+  std::string first_image() const;
   template <class Row>
   void queue(std::span<const Row> rows);
   void admit(const Setting&) {}
@@ -177,6 +178,8 @@ class Record {
   std::function<Collected(bool)> collect_;
   EachTable<Queues> unwritten_;  ///< apart from the rows that `live_` has
   base::Seconds retry_at_{0};
+  std::exception_ptr loss_;  ///< what has last made `gather` fail
+  bool has_told_loss_ = false;
   std::size_t most_queued_ = SIZE_MAX;  ///< rows of each table
 
   std::mutex mutex_;  ///< guards what follows

@@ -358,5 +358,32 @@ TEST(Record, NamesTheFolderThatCannotBeMade) {
   EXPECT_THAT(error.what(), HasSubstr("PARAJOULE_RECORDS"));
 }
 
+TEST(Record, WarnsOfRowsThatFoundNoMemoryAtItsEnd) {
+  const TemporaryFolder folder;
+  Record::Options options = options_in(folder);
+  options.full_detail = base::Seconds(1000);
+  Record record(options);
+  record.collect_from([](bool is_last) {
+    if (is_last) throw std::bad_alloc();
+    return Record::Collected();
+  });
+  record.finish(State::done);
+  EXPECT_THAT(Reader(record.path()).rows<Note>(),
+              Contains(testing::Field(&Note::text, HasSubstr("may be missing: out of memory"))));
+}
+
+TEST(Record, LooksAliveAlsoWithoutNewRows) {
+  const TemporaryFolder folder;
+  Record::Options options = options_in(folder);
+  options.file_system = network_disk;
+  options.full_detail = base::Seconds(1000);
+  Record record(options);
+  record.write();
+  const auto long_ago = std::chrono::file_clock::now() - std::chrono::hours(1);
+  std::filesystem::last_write_time(record.path(), long_ago);
+  record.write();
+  EXPECT_GT(last_written(record.path()), long_ago + std::chrono::minutes(30));
+}
+
 }  // namespace record_test
 }  // namespace parajoule::store
