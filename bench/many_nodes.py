@@ -41,8 +41,10 @@ def timed(*command: object, variables: dict[str, str] | None = None) -> Result:
 def task(node: int, nodes: int, requeues: int = 0) -> dict[str, str]:
     """The variables of a task under srun."""
     variables = {"JOB_ID": os.getpid(), "STEP_ID": 0, "PROCID": node, "NODEID": node,
-                 "STEP_NUM_TASKS": nodes, "STEP_NUM_NODES": nodes, "RESTART_COUNT": requeues,
+                 "STEP_NUM_TASKS": nodes, "STEP_NUM_NODES": nodes,
                  "STEP_TASKS_PER_NODE": f"1(x{nodes})"}
+    if requeues:
+        variables["RESTART_COUNT"] = requeues
     return {f"SLURM_{name}": str(value) for name, value in variables.items()}
 
 
@@ -61,12 +63,12 @@ class Bench:
         self.earlier: dict[tuple[str, str], tuple[int, float]] = {}
         self.has_missed = False
 
-    def figure(self, name: str, value: float, unit: str, goal: float | None) -> None:
+    def figure(self, name: str, value: float, unit: str, goal: float) -> None:
         nodes, before = self.earlier.get((name, unit), (self.nodes, value))
         self.earlier[name, unit] = self.nodes, value
-        missed = goal is not None and (value > goal or value > before * (self.nodes / nodes))
+        missed = value > goal or value > before * (self.nodes / nodes)
         self.has_missed |= missed
-        print(f"  {name:48}{value:9.3g} {unit:6}" + ("" if goal is None else f"at most {goal:g}")
+        print(f"  {name:48}{value:9.3g} {unit:6}at most {goal:g}"
               + (": MISSED" if missed else ""), flush=True)
 
     def cost(self, name: str, result: Result, seconds: float, megabytes: float) -> str:
@@ -147,9 +149,7 @@ class Bench:
         assert own and previous.encode() in Path(own[1]).read_bytes(), said
         before_command = re.split(r'execve\("[^"]*/true"', trace.read_text())[0].splitlines()[1:]
         calls = [call for call in before_command if str(folder) in call and "resumed>" not in call]
-        self.figure("  its calls that name a file or list the folder",
-                    sum(f'"{folder}' in call or "getdents" in call for call in calls), "", 100)
-        self.figure("  with reads, writes and locks of open files", len(calls), "", None)
+        self.figure("  its calls of the records' file system", len(calls), "", 100)
         self.discard(folder)
 
 

@@ -8,9 +8,12 @@
 
 #include "base/error.h"
 #include "base/parse.h"
+#include "metering/measure/job.h"
 #include "metering/measure/joined_record.h"
+#include "metering/measure/roll_call.h"
 #include "metering/store/contents.h"
 #include "metering/store/file_name.h"
+#include "metering/store/open_record.h"
 #include "metering/store/settings.h"
 
 namespace parajoule::measure {
@@ -64,6 +67,35 @@ store::RunFile run_named_by(const path& folder, const std::string& word) {
   return {id, parts.empty() ? record : parts.front(), 0};
 }
 
+/// Returns the id that a step of this Slurm job had after so many restarts.
+std::string id_of_step(int step, int restarts, const base::Environment& environment) {
+  const auto task = task_in([&](std::string_view name) -> std::optional<std::string> {
+    if (name == "SLURM_STEP_ID") return std::to_string(step);
+    if (name != "SLURM_RESTART_COUNT") return environment(name);
+    return restarts > 0 ? std::optional(std::to_string(restarts)) : std::nullopt;
+  });
+  return task ? record_id_of(*task) : "";
+}
+
+/// Slurm counts a requeued job's steps from 0 again (batch_requeue_fini in its job_mgr.c). So each
+/// of many nodes can name the previous run of its step, instead of listing the files of all. If a
+/// step beside that one had the same command, the script may skip some, and the search decides.
+std::optional<std::string> same_step_before(const store::Record::Options& record, int restarts,
+                                            const base::Environment& environment) {
+  const auto task = task_in(environment);
+  const auto step = base::parse_number<std::int16_t>(environment("SLURM_STEP_ID").value_or(""));
+  if (!task || !step || task->nodes.value_or(0) <= int(most_nodes_in_detail)) return {};
+  const auto same_run = [&](int number) {
+    const std::string id = id_of_step(number, restarts - 1, environment);
+    const auto run = store::peek_run(record.folder / (id + ".0.db"));
+    const bool is_same =
+        run && run->id == id && run->name == record.name && run->command == record.command;
+    return is_same ? std::optional(id) : std::nullopt;
+  };
+  const auto id = same_run(*step);
+  return id && !same_run(*step + 1) && (*step == 0 || !same_run(*step - 1)) ? id : std::nullopt;
+}
+
 }  // namespace
 
 std::optional<std::string> run_before_requeue(const store::Record::Options& record,
@@ -74,7 +106,8 @@ std::optional<std::string> run_before_requeue(const store::Record::Options& reco
   const int restarts =
       base::parse_number<int>(environment("SLURM_RESTART_COUNT").value_or("")).value_or(0);
   if (restarts <= 0 || !environment("SLURM_JOB_ID")) return {};
-  std::optional<std::string> found;
+  std::optional<std::string> found = same_step_before(record, restarts, environment);
+  if (found) return found;
   std::pair best(-1, false);  // its restart count, and whether it has the same command
   std::set<std::string> continued;
   for (const store::RunFile& file : other_runs(record.folder, record.name, own_id)) try {

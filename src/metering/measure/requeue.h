@@ -20,7 +20,8 @@ inline constexpr std::string_view continues_key = "continues";
 inline constexpr std::string_view continued_at_key = "continued_at";
 
 /// Returns the id of the run before the requeue: the latest of the same job with the same command,
-/// or else with the same name, if that run was cut short.
+/// or else with the same name, if that run was cut short. A step of many nodes first tries the run
+/// that had its number.
 std::optional<std::string> run_before_requeue(const store::Record::Options& record,
                                               const std::string& own_id,
                                               const base::Environment& environment);

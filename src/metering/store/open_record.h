@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "metering/store/database.h"
@@ -61,5 +62,9 @@ class OpenRecord {
   std::filesystem::path unlocked_;  ///< the file, if another machine has its write-ahead log
   std::string stamp_;               ///< of that file when it was opened
 };
+
+/// Returns the run as it was stored at its start, with few calls of the file system: it takes no
+/// locks, and recovers nothing. There is none if that fails.
+std::optional<Run> peek_run(const std::filesystem::path& file);
 
 }  // namespace parajoule::store

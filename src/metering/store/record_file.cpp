@@ -332,6 +332,16 @@ class RecordFile : public FileContents {
 
 }  // namespace
 
+std::optional<Run> peek_run(const std::filesystem::path& file) try {
+  if (std::error_code unknown; !std::filesystem::is_regular_file(file, unknown)) return {};
+  const Database database(file, {.access = Database::Access::still});
+  const std::vector<Run> runs =
+      has_table<Run>(database) ? rows_in<Run>(database) : std::vector<Run>();
+  return runs.size() == 1 ? std::optional(runs.front()) : std::nullopt;
+} catch (const base::Error&) {
+  return {};
+}
+
 std::optional<std::string> read_node_sum(const std::filesystem::path& file) {
   std::optional<std::string> data;
   OpenRecord(file, file_system).read([&](const Database& database) {
