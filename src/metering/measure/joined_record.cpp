@@ -205,13 +205,14 @@ class JoinedRecord : public store::RecordContents {
           throw;
         warn(fmt::format("a node is left out: {}", error.what()));
       }
+    const auto unreadable = int(files.size() - parts_.size());
+    if (bad_parts == BadParts::left_out) leave_out_foreign_parts(facts);
     if (given) {
       lineup_ = *std::move(given);
       lineup_.run.command = parts_.front().record.run().command;
     } else {
       lineup_ = line_up(std::exchange(facts, {}));
-      lineup_.expected_nodes =
-          std::max(lineup_.expected_nodes, lineup_.nodes + int(files.size() - parts_.size()));
+      lineup_.expected_nodes = std::max(lineup_.expected_nodes, lineup_.nodes + unreadable);
     }
     for (const std::string& text : lineup_.warnings) warn(text);
     for (auto placement = lineup_.placements.begin(); Part & part : parts_) {
@@ -310,6 +311,20 @@ class JoinedRecord : public store::RecordContents {
   void warn(std::string text) {
     warnings_.push_back(
         {.seconds = Seconds(0), .severity = store::Severity::warning, .text = std::move(text)});
+  }
+
+  void leave_out_foreign_parts(std::vector<PartFacts>& facts) {
+    for (std::size_t place = 0; const std::string& why : foreign_parts(facts)) {
+      if (why.empty()) {
+        ++place;
+        continue;
+      }
+      warn(why);
+      const auto part = std::next(parts_.begin(), std::ptrdiff_t(place));
+      if (open_part_ == &*part) open_part_ = nullptr;
+      parts_.erase(part);
+      facts.erase(facts.begin() + std::ptrdiff_t(place));
+    }
   }
 
   /// Nodes that did not know of each other may have continued each other.
@@ -548,6 +563,10 @@ std::vector<path> parts_to_read(const path& record) {
   return parts_beyond(store::Reader(record));
 }
 
+store::Reader open_parts(const path& record, std::span<const path> parts) {
+  return {record, std::make_unique<JoinedRecord>(parts, JoinedRecord::BadParts::left_out)};
+}
+
 store::Reader open_record(const path& file) {
   std::vector<path> parts = store::parts_of(file);
   if (parts.empty()) {
@@ -555,7 +574,7 @@ store::Reader open_record(const path& file) {
     parts = parts_beyond(record);
     if (parts.empty()) return record;
   }
-  return {file, std::make_unique<JoinedRecord>(parts, JoinedRecord::BadParts::left_out)};
+  return open_parts(file, parts);
 }
 
 void add_settings(const path& file, std::vector<store::Setting> settings) {
@@ -564,7 +583,8 @@ void add_settings(const path& file, std::vector<store::Setting> settings) {
   for (store::Setting& setting : settings) setting.key.insert(0, whole_prefix);
   // The record of a node that died elsewhere never ends.
   const auto ended = std::ranges::find_if(parts, [](const path& part) {
-    return !store::may_be_running(store::Reader(part).standing());
+    const store::Reader record(part);
+    return !store::may_be_running(record.standing()) && !store::is_misnamed(part, record.run());
   });
   store::amend(ended == parts.end() ? parts.front() : *ended, {.settings = std::move(settings)});
 }

@@ -26,7 +26,11 @@ store::Reader join_some(const std::filesystem::path& record,
 /// or of one that was merged before the last of them arrived. Otherwise there are none.
 std::vector<std::filesystem::path> parts_to_read(const std::filesystem::path& record);
 
-/// Opens a record, or its `parts_to_read`. Parts that cannot be read are left out with a warning.
+/// Parts that cannot be read, or are `foreign_parts`, are left out with a warning.
+store::Reader open_parts(const std::filesystem::path& record,
+                         std::span<const std::filesystem::path> parts);
+
+/// Opens a record, or its `parts_to_read` as `open_parts` does.
 store::Reader open_record(const std::filesystem::path& file);
 
 /// Returns the number of files from which a record was merged; none for any other record.

@@ -12,6 +12,7 @@
 #include "metering/measure/clocks.h"
 #include "metering/store/contents.h"
 #include "metering/store/file_name.h"
+#include "metering/store/folder.h"
 #include "metering/store/settings.h"
 
 namespace parajoule::measure {
@@ -315,6 +316,19 @@ Lineup Lineup::of_parts(std::span<const std::size_t> places) const {
   }
   some.nodes = int(numbers.size());
   return some;
+}
+
+std::vector<std::string> foreign_parts(std::span<const PartFacts> parts) {
+  const auto is_misnamed = [](const PartFacts& part) {
+    return store::is_misnamed(part.file, part.run);
+  };
+  std::vector<std::string> reasons(parts.size());
+  if (std::ranges::all_of(parts, is_misnamed)) return reasons;
+  for (std::size_t i = 0; i < parts.size(); ++i)
+    if (is_misnamed(parts[i]))
+      reasons[i] = fmt::format("'{}' is left out, because it is of the run {}",
+                               parts[i].file.string(), parts[i].run.id);
+  return reasons;
 }
 
 Lineup line_up(std::span<const PartFacts> parts) { return LiningUp(parts).result(); }

@@ -50,6 +50,10 @@ struct Lineup {
   Lineup of_parts(std::span<const std::size_t> places) const;
 };
 
+/// Returns for each of the parts under one name why it is left out: it is of another run than the
+/// rest. The text is empty for the others.
+std::vector<std::string> foreign_parts(std::span<const PartFacts> parts);
+
 /// Throws Error{usage} in one line for parts that cannot be of one run.
 Lineup line_up(std::span<const PartFacts> parts);
 

@@ -38,6 +38,12 @@ namespace {
 using std::filesystem::path;
 using FileTime = std::filesystem::file_time_type;
 
+/// Opening a file makes NFS ask its server, instead of repeating the time that it has cached.
+std::optional<FileTime> freshly_written(const path& record) {
+  const base::Descriptor opened(open(record.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+  return store::last_written(record);
+}
+
 class Roll {
  public:
   Roll(path records, std::string_view name)
@@ -124,35 +130,41 @@ class Roll {
     return std::ranges::any_of(
                nodes,
                [&](int node) {
-                 return store::last_written(records_ / fmt::format("{}.{}.db", id, node)) > since ||
+                 return store::last_written(record_of(id, node)) > since ||
                         store::last_written(folder_ / fmt::format("{}.joined", node)) > since;
                }) ||
            !store::file_system(records_).locks;
   }
 
-  /// Tells a job that goes on from one that was killed a moment ago, by watching a few of these
-  /// nodes. One that is only starting counts as going on.
-  bool is_any_writing(const std::string& id, const std::set<int>& nodes) const {
+  /// Tells nodes that go on from those that were killed a moment ago, by watching a few of them
+  /// for up to `patience`, or until `has_news`. One that is only starting counts as going on.
+  bool is_any_writing(const std::string& id, const std::set<int>& nodes,
+                      std::chrono::milliseconds patience,
+                      const std::function<bool()>& has_news = {}) const {
     constexpr std::size_t most_watched = 4;
     constexpr std::chrono::milliseconds start{1000}, between_looks{100};
-    constexpr int looks = 15;  // A record is written about three times a second.
     const FileTime begin = now(), since = begin - store::longest_write_pause;
     std::map<path, FileTime> watched;
     for (const int node : nodes) {
-      const path record = records_ / fmt::format("{}.{}.db", id, node);
-      const auto written = store::last_written(record);
+      const auto written = store::last_written(record_of(id, node));
       const auto joined = store::last_written(folder_ / fmt::format("{}.joined", node));
       if (!written || *written > begin || (*written > since && joined > *written - start))
         return true;
-      if (*written > since) watched.emplace(record, *written);
+      if (*written > since) watched.emplace(record_of(id, node), *written);
       if (watched.size() == most_watched) break;
     }
-    for (int look = 0; look < looks; ++look) {
+    for (auto looks = patience / between_looks; looks > 0; --looks) {
       std::this_thread::sleep_for(between_looks);
       for (const auto& [record, written] : watched)
-        if (store::last_written(record) != written) return true;
+        if (freshly_written(record) != written) return true;
+      if (has_news && has_news()) return true;
     }
-    return false;
+    return std::ranges::any_of(
+        nodes, [&](int node) { return store::last_written(record_of(id, node)) > begin; });
+  }
+
+  path record_of(const std::string& id, int node) const {
+    return records_ / fmt::format("{}.{}.db", id, node);
   }
 
  private:
@@ -174,6 +186,7 @@ std::optional<int> claim_part_number(const Roll& roll) {
 
 /// A run that has its nodes takes another only as a replacement, or because it is elastic.
 bool is_open(const Roll& roll, const std::string& id, int least_nodes) {
+  constexpr std::chrono::milliseconds patience{1500};  // A record is written twice a second.
   if (roll.has("summary") || roll.has("success")) return false;
   Roll::Entries entries = roll.entries();
   const bool lacks_nodes = std::ssize(entries.joined) < least_nodes;
@@ -182,7 +195,7 @@ bool is_open(const Roll& roll, const std::string& id, int least_nodes) {
     return true;
   std::erase_if(entries.joined, [&](int node) { return entries.ended.contains(node); });
   return roll.is_any_alive(id, entries.joined) &&
-         (lacks_nodes || roll.is_any_writing(id, entries.joined));
+         (lacks_nodes || roll.is_any_writing(id, entries.joined, patience));
 }
 
 int number_of(const path& part) {
@@ -249,7 +262,16 @@ class EndOfNode {
         return false;
     }
     std::erase_if(others, [&](int node) { return entries.ended.contains(node); });
-    return !roll.is_any_alive(id_, others);
+    return !roll.is_any_alive(id_, others) || have_just_died(roll, others, entries.ended.size());
+  }
+
+  /// A job often ends within seconds of a node's death. A node that ends meanwhile takes over.
+  bool have_just_died(const Roll& roll, const std::set<int>& others, std::size_t ended) const {
+    constexpr std::chrono::seconds patience{3};
+    const auto another_has_ended = [&] { return roll.entries().ended.size() != ended; };
+    if (roll.is_any_writing(id_, others, patience, another_has_ended)) return false;
+    for (const int node : others) store::mark_silent(roll.record_of(id_, node), part_);
+    return true;
   }
 
   std::string for_others(int tasks) const {
@@ -266,8 +288,11 @@ class EndOfNode {
     constexpr std::int64_t most_merged_rows = 1'000'000;
     const std::vector<path> parts = store::parts_in(records_, id_);
     if (parts.size() < 2) return part_;
-    if (parts.size() > most_nodes_in_detail ||
-        join_records(parts, records_).contents().row_count() > most_merged_rows)
+    const auto can_merge = [&](const store::Reader& whole) {
+      return whole.contents().files().size() == parts.size() &&
+             whole.contents().row_count() <= most_merged_rows;
+    };
+    if (parts.size() > most_nodes_in_detail || !can_merge(open_parts(part_, parts)))
       return store::run_of_part(part_);
     const auto merged = merge(parts, records_);
     if (!merged) return store::find_record(records_, id_);

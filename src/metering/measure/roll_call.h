@@ -1,8 +1,8 @@
 #pragma once
 
 // How the nodes of a run agree on its id, and on who prints its summary, without waiting for each
-// other. They leave empty files in a hidden folder beside the records, the run's *roll*. Nothing
-// here needs file locks, or opens another node's record.
+// other's commands. They leave empty files in a hidden folder beside the records, the run's *roll*.
+// Nothing here needs file locks, or opens another node's record.
 
 #include <filesystem>
 #include <functional>
@@ -39,7 +39,8 @@ struct NodeEnding {
 };
 
 /// Marks a node's finished part as ended. The last living node gets the run's record, merged if it
-/// is small, and no other node does. Throws Error.
+/// is small, and no other node does. Telling that the others are dead takes up to 3 s. Throws
+/// Error.
 NodeEnding end_node(const std::filesystem::path& part);
 
 }  // namespace parajoule::measure

@@ -87,6 +87,14 @@ TEST_F(RollCall, ANodeThatWasTakenForDeadDoesNotTellAgain) {
   EXPECT_THAT(ending.message, testing::HasSubstr("runs show abcdefgh"));
 }
 
+TEST_F(RollCall, TheLastNodeTellsAlsoIfAnotherHasOnlyJustDied) {
+  const path dead = part_of_srun(0, 2), last = part_of_srun(1, 2);
+  for (const path& part : {dead, last}) set_time(part, std::chrono::hours(0));
+  std::filesystem::last_write_time(dead, std::chrono::file_clock::now() - std::chrono::seconds(1));
+  EXPECT_TRUE(end_node(last).record);
+  EXPECT_GT(*store::last_written(last) - *store::last_written(dead), store::longest_write_pause);
+}
+
 TEST_F(RollCall, NodesJoinTheRunThatIsBeingWritten) {
   const Launch first = join();
   std::set<int> numbers = {first.part.node};

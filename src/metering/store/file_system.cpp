@@ -87,6 +87,16 @@ std::optional<std::filesystem::file_time_type> last_written(const std::filesyste
   return std::max(written, std::filesystem::last_write_time(log, absent));
 }
 
+void mark_silent(const std::filesystem::path& record, const std::filesystem::path& other) {
+  const auto written = last_written(other);
+  if (!written) return;
+  const auto silent = *written - longest_write_pause - std::chrono::seconds(1);
+  std::error_code absent;
+  for (const std::string& file : {record.string(), record.string() + "-wal"})
+    if (std::filesystem::last_write_time(file, absent) > silent)
+      std::filesystem::last_write_time(file, silent, absent);
+}
+
 void synchronise(std::span<const std::filesystem::path> paths) {
   if (paths.size() > 1)
     for (const std::filesystem::path& path : paths) on_file(path, begin_to_write);

@@ -33,6 +33,10 @@ std::optional<std::filesystem::file_time_type> last_written(const std::filesyste
 /// A running record is written twice a second. After this time without a write, it is silent.
 inline constexpr std::chrono::seconds longest_write_pause{10};
 
+/// Sets the time of a record whose writer is known to be dead back, so that all readers find it
+/// silent beside the record `other`. A further write would undo that.
+void mark_silent(const std::filesystem::path& record, const std::filesystem::path& other);
+
 /// Waits until files, or the names in folders, are on disk: all of them together, for one by one
 /// each would wait for a turn of the disk. Throws std::filesystem::filesystem_error.
 void synchronise(std::span<const std::filesystem::path> paths);

@@ -104,14 +104,28 @@ double start_in_name(const path& file) {
                                     name.substr(6, 5), name.substr(11, 2), name.substr(13, 2)));
 }
 
-Run header_of(const path& file) {
-  const std::vector<path> parts = parts_of(file);
+std::vector<path> in_folder(const path& folder, const std::vector<std::string>& names) {
+  std::vector<path> files;
+  for (const std::string& name : names) files.push_back(folder / name);
+  return files;
+}
+
+/// A misnamed part counts only if all are.
+std::optional<Run> header_of_parts(const std::vector<path>& parts) {
+  std::optional<Run> misnamed;
   for (const path& part : parts) try {
-      return Reader(part).run();
+      Run run = Reader(part).run();
+      if (!is_misnamed(part, run)) return run;
+      if (!misnamed) misnamed = std::move(run);
     } catch (const base::Error&) {
-      // Any other part has the same header.
+      // Its node is making it at this moment, or another has just merged it.
     }
-  return Reader(file).run();
+  return misnamed;
+}
+
+Run header_of(const path& file) {
+  const auto run = header_of_parts(parts_of(file));
+  return run ? *run : Reader(file).run();
 }
 
 /// File names tell the start to the second; of those that share one the records know more.
@@ -171,6 +185,8 @@ path last_readable(const std::vector<path>& files,
 
 bool is_part(const path& file) { return !number_of_part(file.filename().native()).empty(); }
 
+bool is_misnamed(const path& part, const Run& run) { return part.stem().stem() != run.id; }
+
 std::vector<path> records_in(const path& folder) {
   return records_among(complete_listing_of(folder), folder);
 }
@@ -178,9 +194,7 @@ std::vector<path> records_in(const path& folder) {
 std::vector<path> parts_in(const path& folder, const std::string& id) {
   std::vector<std::string> names = std::move(listing_of(folder).parts[id]);
   std::ranges::sort(names, comes_before);
-  std::vector<path> parts;
-  for (const std::string& name : names) parts.push_back(folder / name);
-  return parts;
+  return in_folder(folder, names);
 }
 
 std::vector<path> parts_of(const path& record) {
@@ -194,13 +208,8 @@ std::vector<path> runs_in(const path& folder) {
   for (const path& file : files) listing.parts.erase(id_of(file));
   for (auto& [id, names] : listing.parts) {
     std::ranges::sort(names, comes_before);
-    for (const std::string& name : names) try {
-        const Run run = Reader(folder / name).run();
-        files.push_back(folder / file_name(run.started_utc, run.name, id));
-        break;
-      } catch (const base::Error&) {
-        // Its node is making it at this moment, or another has just merged it.
-      }
+    if (const auto run = header_of_parts(in_folder(folder, names)))
+      files.push_back(folder / file_name(run->started_utc, run->name, id));
   }
   std::ranges::sort(files, std::ranges::greater(), &path::filename);
   return files;

@@ -38,6 +38,9 @@ std::vector<RunFile> one_file_of_each_run(const std::filesystem::path& folder,
 /// Whether a file is called `<id>.<number>.db`, like the record of one of several nodes.
 bool is_part(const std::filesystem::path& file);
 
+/// Whether a part has another run than its name says.
+bool is_misnamed(const std::filesystem::path& part, const Run& run);
+
 /// The parts of a run in a folder, by their numbers.
 std::vector<std::filesystem::path> parts_in(const std::filesystem::path& folder,
                                             const std::string& id);
