@@ -19,6 +19,7 @@ set(cases
   inputs_are_no_outputs)
 list(APPEND cases ending_together without_scheduler beside_a_running_job two_clusters)
 set(long_cases many_seeded_breakdowns hung_gpu_at_start hung_gpu_later late_driver hung_disk
+  hung_driver node_dies_at_the_end
   late_options long_summary hung_guard serves_hung_gpu steps_before_exec saving_without_names
   hanging_script saving_suspended saving_apart saving_loses_node saving_killed
   saving_agrees saving_agrees_on_hosts saving_benchmark saving_on_several_gpus saving_loses_steps
@@ -26,7 +27,7 @@ set(long_cases many_seeded_breakdowns hung_gpu_at_start hung_gpu_later late_driv
   saving_waits_for_node doctor_tries_script privileged_file)
 # These need a mount namespace, which containers and Ubuntu's AppArmor may refuse.
 set(mounting_cases without_proc unreadable_meter grace full_disks doctor_without_proc full_memory nodes
-  ending_together without_scheduler mpiexec apart saving_on_nodes saving_restarts saving_waits_for_node)
+  node_dies_at_the_end ending_together without_scheduler mpiexec apart saving_on_nodes saving_restarts saving_waits_for_node)
 list(APPEND cases ${long_cases})
 if(PARAJOULE_TRAIN)
   list(APPEND cases mpirun aborted)

@@ -1,14 +1,17 @@
 """The nodes of a job have one id and one summary, with a scheduler and without."""
 
+import contextlib
 import csv
 import json
+import os
+import signal
 import subprocess
 from typing import Any
 
 from long_jobs import said
 from together import ended, meeting, on_node, started, tables
 
-from bench import Bench, wait_for
+from bench import Bench, descendants, wait_for
 
 
 def ending_together(bench: Bench) -> None:
@@ -26,6 +29,25 @@ def ending_together(bench: Bench) -> None:
     run = json.loads(said(bench, "runs", "show", "--json"))
     assert len(run["nodes"]) == count and len(rows) == len(run["devices"]), rows
     assert all(b"node_sum" in file.read_bytes() for file in bench.records())
+
+
+def node_dies_at_the_end(bench: Bench) -> None:
+    """The job ends right after a node's death, and a third has never begun. The summary and the
+    metrics say both."""
+    command = ["/bin/sh", "-c", "touch began.$PET_NODE_RANK; until [ -e end ]; do sleep 0.05; done; exit 1"]
+    dying, last = (bench.start([], words=on_node(bench, node) + bench.words(command, ["--prometheus", "out"]),
+                               environment={"PET_NNODES": "3", "PET_NODE_RANK": str(node)})
+                   for node in range(2))
+    wait_for("the commands", lambda: len(list(bench.folder.glob("began.*"))) == 2)
+    wait_for("a node that is past its start",
+             lambda: json.loads(said(bench, "runs", "show", "--json") or "{}").get("wall_seconds", 0) > 2)
+    for process in (dying.pid, *descendants(dying.pid)):
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(process, signal.SIGKILL)
+    (bench.folder / "end").touch()
+    status, errors = ended([last])
+    assert status == [1] and tables(errors) == 1 and b"breaks off" in b" ".join(errors.split()), errors
+    assert 'parajoule_job_partial{missing="1 of 3 nodes"} 1' in (bench.folder / "out").read_text()
 
 
 def without_scheduler(bench: Bench) -> None:
@@ -66,4 +88,5 @@ def two_clusters(bench: Bench) -> None:
 
 
 CASES = {"ending_together": ending_together, "without_scheduler": without_scheduler,
+         "node_dies_at_the_end": node_dies_at_the_end,
          "beside_a_running_job": beside_a_running_job, "two_clusters": two_clusters}

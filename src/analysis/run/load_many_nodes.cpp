@@ -44,12 +44,39 @@ std::optional<ManyNodes> ManyNodes::of(const std::filesystem::path& file) {
       left_out.push_back(fmt::format("a node is left out: {}", error.what()));
     }
   if (all.parts_.empty()) return {};
+  const int nodes = int(files.size()) - all.leave_out_foreign_parts(left_out);
   measure::Lineup& lineup = all.lineup_ = measure::line_up(all.parts_);
   if (lineup.nodes < std::ssize(all.parts_)) return {};
-  lineup.expected_nodes = std::max(lineup.expected_nodes, int(files.size()));
+  lineup.expected_nodes = std::max(lineup.expected_nodes, nodes);
   std::ranges::move(left_out, std::back_inserter(lineup.warnings));
   all.ranks_ = measure::ranks_in_attempts(all.parts_, lineup);
   return all;
+}
+
+/// Returns their number.
+int ManyNodes::leave_out_foreign_parts(std::vector<std::string>& warnings) {
+  std::vector<std::string> reasons = measure::foreign_parts(parts_);
+  for (auto place = std::ssize(reasons) - 1; place >= 0; --place) {
+    if (reasons[std::size_t(place)].empty()) continue;
+    parts_.erase(parts_.begin() + place);
+    sums_.erase(sums_.begin() + place);
+    warnings.push_back(std::move(reasons[std::size_t(place)]));
+  }
+  return int(reasons.size() - parts_.size());
+}
+
+void ManyNodes::each_node(const std::function<void(const Node&)>& visit) const {
+  for (std::size_t part = 0; part < parts_.size(); ++part) {
+    Node node = std::move(load_totals(store::Reader(parts_[part].file)).nodes.front());
+    node.machine.node = lineup_.placements[part].node;
+    visit(node);
+  }
+}
+
+void each_node_in_detail(const Run& run, const std::function<void(const Node&)>& visit) {
+  if (!run.sample) return void(std::ranges::for_each(run.nodes, visit));
+  if (const auto nodes = ManyNodes::of(run.file)) return nodes->each_node(visit);
+  std::ranges::for_each(load_totals(run.file).nodes, visit);  // It has been merged meanwhile.
 }
 
 const RankSum& ManyNodes::sum_of(const TrainingRank& rank) const {
@@ -62,11 +89,14 @@ std::span<const TrainingRank> ManyNodes::ranks_of(int attempt) const {
 }
 
 /// The first ended part has the settings that were added later. The lowest rank of each attempt
-/// makes sure that the sample has them all. The slowest ranks explain the others' waiting.
+/// makes sure that the sample has them all. The slowest ranks explain the others' waiting. The
+/// leader of `--save-energy` has the windows of all nodes.
 std::vector<std::size_t> ManyNodes::choose_sample(std::size_t size) const {
   const auto ended =
       std::ranges::find_if_not(parts_, store::may_be_running, &measure::PartFacts::standing);
   std::set<std::size_t> sample = {ended == parts_.end() ? 0 : std::size_t(ended - parts_.begin())};
+  for (std::size_t part = 0; part < sums_.size(); ++part)
+    if (sums_[part].has_saving_rounds) sample.insert(part);
   std::span<const TrainingRank> longest;
   for (int attempt = 0; !ranks_of(attempt).empty(); ++attempt) {
     const auto ranks = ranks_of(attempt);
@@ -262,8 +292,6 @@ Run ManyNodes::totals() && {
 }
 
 std::optional<Run> ManyNodes::sampled_run() && {
-  // The proof of a saving needs the windows of all nodes.
-  if (std::ranges::any_of(sums_, &NodeSum::saves_energy)) return {};
   const std::vector<std::size_t> sample = choose_sample(measure::most_nodes_in_detail);
   return run_of_sample(open_sample(sample), sample, Basis::by_size);
 }

@@ -16,10 +16,12 @@ namespace parajoule::run {
 class ManyNodes {
  public:
   /// There is none for a run of few nodes, for one file, or if parts share a node's meters. Parts
-  /// that cannot be read are left out with a warning.
+  /// that cannot be read, or are of another run, are left out with a warning.
   static std::optional<ManyNodes> of(const std::filesystem::path& file);
 
   RunFacts facts() const;
+  /// Reads the nodes in detail, one at a time.
+  void each_node(const std::function<void(const Node&)>& visit) const;
 
   /// The run has its header and standing, the accounts of the nodes, and the span and totals of
   /// `whole`.
@@ -37,6 +39,7 @@ class ManyNodes {
 
   ManyNodes() = default;
 
+  int leave_out_foreign_parts(std::vector<std::string>& warnings);
   const RankSum& sum_of(const measure::TrainingRank& rank) const;
   std::span<const measure::TrainingRank> ranks_of(int attempt) const;
   std::vector<AttemptCount> count_attempts() const;

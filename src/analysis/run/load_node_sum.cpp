@@ -4,6 +4,7 @@
 #include "analysis/run/loading.h"
 #include "analysis/run/node_sum.h"
 #include "base/error.h"
+#include "metering/saver/record.h"
 #include "metering/store/binary_code.h"
 #include "metering/store/contents.h"
 
@@ -21,7 +22,7 @@ struct StoredNodeSum {
   };
 
   /// Data with another number is not read, so raise it with any change of the functions `members`.
-  static constexpr int todays_layout = 1;
+  static constexpr int todays_layout = 2;
 
   NodeSum sum = {};
   std::string process = {};
@@ -35,6 +36,7 @@ struct StoredNodeSum {
 namespace parajoule::store {
 
 void members(auto& code, Is<energy::Uncertainty> auto& it) { code(it.resolution, it.bias); }
+void members(auto& code, Is<energy::GpuFacts> auto& it) { code(it.uuid, it.metered_by); }
 void members(auto& code, Is<run::RankSum> auto& it) { code(it.steps, it.samples, it.own_step); }
 
 void members(auto& code, Is<measure::TrainingRank> auto& it) {
@@ -49,7 +51,7 @@ void members(auto& code, Is<measure::PartFacts> auto& it) {
 
 void members(auto& code, Is<energy::SourceAccount> auto& it) {
   auto& is = it.description;
-  code(is.device, is.device_kind, is.quantity, is.label, is.bias_relative, it.energy,
+  code(is.device, is.device_kind, is.quantity, is.label, is.bias_relative, is.gpu, it.energy,
        it.uncertainty, it.counts, it.remarks);
 }
 
@@ -83,7 +85,7 @@ void members(auto& code, Is<run::StoredNodeSum> auto& it) {
   auto& sum = it.sum;
   code(sum.part, sum.ranks, sum.node.account.span, sum.node.account.sources,
        sum.node.account.wholes, sum.node.gpus, sum.node.cpu, sum.node.other_load, sum.accelerators,
-       sum.saves_energy, sum.last_second.measured, sum.last_second.modelled, sum.gpus_now,
+       sum.has_saving_rounds, sum.last_second.measured, sum.last_second.modelled, sum.gpus_now,
        sum.warnings, it.process, it.counted_with_all_gpus, it.gaps, it.above_idle);
 }
 
@@ -105,14 +107,21 @@ bool stands_for_device(const Node& node, std::size_t place) {
   });
 }
 
-void keep_devices(const Node& node, StoredNodeSum& stored) {
+/// The proof of a saving finds the job's GPUs by their UUIDs, also those that a module's sensor
+/// stands for.
+void keep_devices(const Run& run, StoredNodeSum& stored) {
+  const Node& node = run.nodes.front();
   Node& brief = stored.sum.node;
   std::map<std::size_t, std::size_t> places;
   for (std::size_t i = 0; i < node.account.sources.size(); ++i) {
-    if (!stands_for_device(node, i)) continue;
+    energy::SourceAccount source = node.account.sources[i];
+    auto& gpu = source.description.gpu;
+    if (!run.saves_energy()) gpu.reset();
+    const bool is_in_module = gpu && !gpu->metered_by.empty() && energetic(source.description);
+    if (!is_in_module && !stands_for_device(node, i)) continue;
     places[i] = brief.account.sources.size();
-    brief.account.sources.emplace_back(node.account.sources[i]).remarks =
-        node.account.sources[i].warnings();
+    source.remarks = source.warnings();
+    brief.account.sources.push_back(std::move(source));
     stored.counted_with_all_gpus.push_back(node.counted_with_all_gpus[i] ? 1 : 0);
   }
   for (const energy::Whole& whole : node.account.wholes)
@@ -225,8 +234,10 @@ std::string node_sum_data(const store::Reader& record) {
   sum.node.cpu = node.cpu;
   sum.node.other_load = node.other_load;
   sum.accelerators = run.accelerators;
-  sum.saves_energy = run.saves_energy();
-  keep_devices(node, stored);
+  sum.has_saving_rounds = std::ranges::any_of(settings, [](const store::Setting& setting) {
+    return setting.key.starts_with(saver::round_key);
+  });
+  keep_devices(run, stored);
   keep_totals(node, stored);
   keep_ranks(rows, sum);
   const Recent latest = load_latest_readings(record, run);

@@ -4,6 +4,7 @@
 // record, so readers need neither its readings nor its steps.
 
 #include <filesystem>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -24,7 +25,7 @@ struct NodeSum {
   /// It has no series or curves, and of its sources only one for each device.
   Node node = {};
   int accelerators = 0;
-  bool saves_energy = false;
+  bool has_saving_rounds = false;          ///< It has led a group under `--save-energy`.
   Cost last_second = {};                   ///< as in `Recent`
   std::vector<GpuReadings> gpus_now = {};  ///< one for each of `node.gpus`
   std::vector<std::string> warnings = {};  ///< the first few
@@ -36,5 +37,9 @@ std::string node_sum_data(const store::Reader& record);
 /// Returns the stored sum of a part, or computes it if there is none that can be read. Throws as
 /// `load_facts` does.
 NodeSum load_node_sum(const std::filesystem::path& part);
+
+/// Visits the nodes of a run with all their sources. Of a run with a `sample`, it reads them one
+/// by one. Throws as `load_facts` does.
+void each_node_in_detail(const Run& run, const std::function<void(const Node&)>& visit);
 
 }  // namespace parajoule::run

@@ -7,6 +7,7 @@
 #include <sys/resource.h>
 
 #include "analysis/run/recent.h"
+#include "analysis/run/saving_claim.h"
 #include "analysis/run/wording.h"
 #include "analysis/testing/made_up_days.h"
 #include "analysis/testing/made_up_nodes.h"
@@ -140,7 +141,7 @@ TEST_F(SeveralNodes, AFileThatArrivesAfterAMergeIsRead) {
   const path merged = *measure::merge(write({parts[0], parts[1]}), folder_.path());
   const run::Run lacking = load_run(record());
   EXPECT_EQ(lacking.missing_nodes, "1 of 3 nodes");
-  EXPECT_THAT(lacking.whole.totals.measured->partial(), ElementsAre(HasSubstr("1 of 3 nodes")));
+  EXPECT_THAT(lacking.whole.totals.measured->partial(), ElementsAre("no readings of 1 of 3 nodes"));
   write({parts[2]});
   EXPECT_THAT(load_run(record()).nodes, SizeIs(3));
   ASSERT_EQ(measure::merge(measure::parts_to_read(record()), folder_.path()), merged);
@@ -237,6 +238,54 @@ TEST_F(SeveralNodes, AListOfManyNeedsOnlyTheirSumsAndSurvivesDamagedOnes) {
   EXPECT_NEAR(load_totals(record(), Basis::sampled).cost().measured.value, 20 * 6000, 1e-6);
   std::ofstream(files[7]) << "damaged";
   EXPECT_EQ(load_totals(record(), Basis::sampled).missing_nodes, "1 of 20 nodes");
+}
+
+TEST_F(SeveralNodes, AFileOfAnotherRunUnderTheirNameIsLeftOut) {
+  for (const int count : {3, 20}) {
+    const char* id = count == 3 ? "fewnodes" : "manynode";
+    auto parts = made_up_nodes(count);
+    for (MadeUpPart& part : parts) part.part = {id, part.part.node + 1};
+    parts.push_back({.part = {"stranger", 0}, .host = "node1", .clock_ahead = -3e7});
+    std::filesystem::rename(write(parts).back(), folder_.path() / fmt::format("{}.0.db", id));
+    const run::Run run = load_run(record(id), Basis::sampled);
+    EXPECT_EQ(run.header.id, id);
+    EXPECT_EQ(run.missing_nodes, "");
+    EXPECT_NEAR(run.cost().measured.value, count * 6000, 1e-6);
+    EXPECT_THAT(run.notes, has_warning("is left out, because it is of the run stranger"));
+  }
+}
+
+TEST_F(SeveralNodes, ASampleOfManyHasTheSavingOfAll) {
+  auto parts = made_up_nodes(40);
+  std::string lowered_gpus;
+  for (MadeUpPart& part : parts) {
+    part.keeps_sum = true;
+    part.gpus = 2;
+    part.settings.push_back({std::string(saver::allowed_key), "5", "command line"});
+    lowered_gpus += part.host + "-0,";
+  }
+  std::vector<store::Setting>& leader = parts[14].settings;
+  leader.push_back({fmt::format("{}all", saver::gpus_key), lowered_gpus + "none", "found"});
+  for (int number = 0; number < 30; ++number) {
+    saving::Round round;
+    for (const int half : {0, 1}) {
+      const double begin = number + 0.5 * half, joules = 90 + 10 * half + std::sin(begin);
+      const saving::Energy energy{joules, joules / 2, 0};
+      const saving::NodeWindow node{"b00t", begin,  begin, begin + 0.5, 5,      5,
+                                    energy, energy, 0.1,   0.1,         {0, 0}, {200}};
+      round.push_back({half == 0, std::vector(parts.size(), node)});
+    }
+    leader.push_back(saver::round_setting(number, round));
+  }
+  write(parts);
+  const run::Run sampled = load_run(record(), Basis::sampled);
+  ASSERT_TRUE(sampled.sample);
+  const saver::Proof proof = saving_proof(sampled).value();
+  EXPECT_NEAR(proof.measured_joules, 40 * 2 * 6000, 1e-6);
+  EXPECT_EQ(saved_text(proof), saved_text(saving_proof(load_run(record())).value()));
+  int devices = 0;
+  each_node_in_detail(sampled, [&](const Node& node) { devices += int(node.series.size()); });
+  EXPECT_EQ(devices, 40 * 3);
 }
 
 TEST_F(SeveralNodes, AWriterRenewsItsSum) {

@@ -15,6 +15,7 @@
 #include "metering/measure/spans.h"
 #include "metering/store/file_name.h"
 #include "metering/store/record.h"
+#include "metering/store/source_settings.h"
 
 namespace parajoule::run {
 
@@ -43,8 +44,9 @@ struct MadeUpPart {
   std::optional<int> status = 0;  ///< none if the node is killed at `end`, or still runs
   bool keeps_sum = false;
   std::vector<store::Setting> settings = {};
+  int gpus = 0;  ///< Each draws `watts` too, and has the UUID `<host>-<number>`.
 
-  double joules() const { return watts * (end - begin); }
+  double joules() const { return (1 + gpus) * watts * (end - begin); }
 
   std::filesystem::path write(const std::filesystem::path& folder) const {
     store::Record record(options_for(folder));
@@ -103,13 +105,30 @@ struct MadeUpPart {
                               .covers = "package-0"},
                              0,
                              0});
+    for (int gpu = 0; gpu < gpus; ++gpu) add_gpu(record, gpu);
     const int count = int(std::ceil(end - begin));
     std::vector<store::Reading> readings;
     for (int i = 0; i <= count; ++i) {
       const double at = (end - begin) * i / count;
-      readings.push_back({0, base::Seconds(at), watts * at});
+      for (int source = 0; source <= gpus; ++source)
+        readings.push_back({source, base::Seconds(at), watts * at});
     }
     record.add(readings);
+  }
+
+  void add_gpu(store::Record& record, int number) const {
+    const store::Source source{
+        {.device = fmt::format("GPU {}", number),
+         .device_kind = "gpu",
+         .quantity = energy::Quantity::energy,
+         .unit = "joules",
+         .label = energy::Label::measured,
+         .covers = "a GPU",
+         .gpu = energy::GpuFacts{.uuid = fmt::format("{}-{}", host, number)}},
+        1 + number,
+        0};
+    record.add(source);
+    for (const store::Setting& setting : store::source_settings({&source, 1})) record.add(setting);
   }
 
   void add_stint(store::Record& record, const Stint& stint, int process) const {

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "analysis/hardware/tariff.h"
+#include "analysis/run/node_sum.h"
 #include "analysis/run/run.h"
 #include "analysis/show/exports/measure_fields.h"
 #include "analysis/show/summary/endings.h"
@@ -68,15 +69,22 @@ void export_csv(const std::string& file, const Measured& measured) {
 
 void export_prometheus(const std::string& file, const Measured& measured) {
   std::vector<serve::Exposed> sources;
-  for (const run::Node& node : measured.run.nodes)
+  run::each_node_in_detail(measured.run, [&](const run::Node& node) {
     serve::expose(node.machine.host, node.account, sources);
-  terminal::write_for_all(file, serve::prometheus_text(sources));
+  });
+  std::string text = serve::prometheus_text(sources);
+  if (measured.run.expected_nodes > 1)
+    text += serve::missing_nodes_text(measured.run.missing_nodes);
+  terminal::write_for_all(file, text);
 }
 
 constexpr Exporter all_exporters[] = {
     {"--output", export_text,
      "write all details to this file instead of the summary; -: standard output", true},
-    {"--json", export_json, "write the results to this file as JSON"},
+    {.option = "--json",
+     .write = export_json,
+     .help = "write the results to this file as JSON",
+     .needs_all_ranks = true},
     {"--csv", export_csv, "append a row for each device to this CSV file"},
     {"--prometheus", export_prometheus,
      "write energy counters to this file, for node_exporter's textfile collector"}};
@@ -122,8 +130,7 @@ void tell_whole_run(const std::filesystem::path& record, const MeasureArguments&
     print_summary(measured);
   for (const Output& output : arguments.outputs)
     attempt([&] {
-      if (measured.run.sample && !replaces(output))
-        load(run::Basis::by_size);  // They list every device.
+      if (measured.run.sample && output.exporter.needs_all_ranks) load(run::Basis::by_size);
       output.exporter.write(output.file, measured);
     });
   attempt([&] { summary::keep_told(measured.run); });
@@ -134,10 +141,11 @@ void tell_whole_run(const std::filesystem::path& record, const MeasureArguments&
 std::span<const Exporter> exporters() { return all_exporters; }
 
 void append_rows(const std::string& name, const run::Run& run) {
+  const std::string rows = exports::measure_csv_rows(run);
   terminal::OutputFile output(name, terminal::OutputFile::Way::appended);
   while (flock(output.file(), LOCK_EX) != 0 && errno == EINTR) {
   }
-  output.text() << before_rows(name, output.file()) + exports::measure_csv_rows(run);
+  output.text() << before_rows(name, output.file()) << rows;
   output.end();
 }
 

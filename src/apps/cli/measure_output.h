@@ -26,6 +26,7 @@ struct Exporter {
   void (*write)(const std::string& file, const Measured& measured);
   const char* help;
   bool replaces_summary = false;
+  bool needs_all_ranks = false;  ///< A sample of many nodes is not enough.
 };
 
 /// In the order in which the help lists them and their files are written.

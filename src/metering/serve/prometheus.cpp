@@ -106,13 +106,21 @@ std::string prometheus_text(std::span<const Exposed> exposed) {
   return text;
 }
 
+std::string missing_nodes_text(std::string_view missing) {
+  return fmt::format(
+      "# HELP {0} 1 if the series lack nodes of the job, so that their sum is too low.\n"
+      "# TYPE {0} gauge\n{0}{{missing=\"{1}\"}} {2}\n",
+      "parajoule_job_partial", escaped(missing), missing.empty() ? 0 : 1);
+}
+
 void expose(const std::string& host, const energy::NodeAccount& account,
             std::vector<Exposed>& all) {
   for (const energy::SourceAccount& source : account.sources)
-    all.push_back({.description = source.description,
-                   .node = host,
-                   .energy = source.energy,
-                   .power = source.mean_power});
+    if (energy::energetic(source.description))
+      all.push_back({.description = source.description,
+                     .node = host,
+                     .energy = source.energy,
+                     .power = source.mean_power});
 }
 
 }  // namespace parajoule::serve

@@ -7,6 +7,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/quantity.h"
@@ -27,7 +28,10 @@ struct Exposed {
 
 std::string prometheus_text(std::span<const Exposed> exposed);
 
-/// Adds the sources of a node, with their energy and mean power in the span of its account.
+/// Returns the metric that says which nodes a job's series lack, such as "1 of 3 nodes", or none.
+std::string missing_nodes_text(std::string_view missing);
+
+/// Adds a node's sources of energy and power, with their numbers in the span of its account.
 void expose(const std::string& host, const energy::NodeAccount& account, std::vector<Exposed>& all);
 
 }  // namespace parajoule::serve

@@ -137,6 +137,12 @@ TEST(Prometheus, OfACommandEachNodesSourcesAndNoTotals) {
   EXPECT_THAT(text, Not(HasSubstr("reading_failed")));
 }
 
+TEST(Prometheus, SaysWhetherAJobLacksNodes) {
+  EXPECT_THAT(missing_nodes_text("1 of 4 nodes"),
+              HasSubstr("\nparajoule_job_partial{missing=\"1 of 4 nodes\"} 1\n"));
+  EXPECT_THAT(missing_nodes_text(""), HasSubstr("\nparajoule_job_partial{missing=\"\"} 0\n"));
+}
+
 TEST(Prometheus, WhatIsNoNumberHasNoLine) {
   std::vector<Exposed> all = three_devices();
   all.resize(1);

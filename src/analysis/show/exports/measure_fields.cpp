@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "analysis/run/node_sum.h"
 #include "analysis/run/saving_claim.h"
 #include "analysis/run/wording.h"
 #include "analysis/show/exports/training_json.h"
@@ -295,17 +296,20 @@ std::string measure_csv_head() {
 }
 
 std::string measure_csv_rows(const run::Run& run) {
-  json fields = fields_of(run);
+  json fields = {{"id", run.header.id},          {"started_utc", run.header.started_utc},
+                 {"name", run.header.name},      {"command", run.header.command},
+                 {"status", run.command.status}, {"settings", settings_of(run)}};
   std::string rows;
-  for (const run::Node& node : run.nodes)
+  run::each_node_in_detail(run, [&](const run::Node& node) {
+    fields["node"] = node_of(node);
     for (std::size_t i = 0; i < node.account.sources.size(); ++i) {
       if (!energy::energetic(node.account.sources[i].description)) continue;
-      fields["node"] = node_of(node);
       fields["device"] = device_of(node, i);
       if (run.expected_nodes > 1 && !run.missing_nodes.empty())
         fields["device"]["remarks"].push_back("the job's rows lack " + run.missing_nodes);
       rows += csv_row(fields);
     }
+  });
   return rows;
 }
 

@@ -91,12 +91,16 @@ std::string totals(const run::Run& run, const terminal::EnergyUnit& unit,
   return table.fitting(options.look, options.columns, least);
 }
 
-/// Devices that were not metered all the time, so that a total is a part of what was drawn.
-std::vector<std::string> partial(const energy::Totals& totals) {
+/// Devices that were not metered all the time, so that a total is a part of what was drawn. Missing
+/// nodes have a line of their own.
+std::vector<std::string> partial(const run::Run& run) {
+  const energy::Totals& totals = run.whole.totals;
   std::vector<std::string> devices;
   const auto add = [&](const auto& total) {
     if (!total) return;
-    for (std::string& device : total->partial()) devices.push_back(std::move(device));
+    for (std::size_t place = 0; std::string & text : total->partial())
+      if (total->partial_devices()[place++].name != run.missing_nodes)
+        devices.push_back(std::move(text));
   };
   add(totals.measured);
   add(totals.modelled);
@@ -202,7 +206,7 @@ std::string measure_text(const run::Run& run, const TextOptions& options) {
   const auto add = [&](std::string& to, std::string_view name, const std::string& line) {
     if (!line.empty()) add_set_in(to, name, line, columns);
   };
-  if (const auto devices = partial(run.whole.totals); !devices.empty())
+  if (const auto devices = partial(run); !devices.empty())
     add(text, "partial",
         fmt::format("metered for a part of the time only: {}", first_few(run, devices)));
   if (const auto parts = unmetered_parts(run); !parts.empty())
