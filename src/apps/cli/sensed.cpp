@@ -29,7 +29,10 @@ bool seems_dead(const Description& description, const Observed& observed, Second
 SensedSource judged(const Description& description, const Observed& observed, Seconds length) {
   SensedSource source{
       .description = description, .observed = observed, .state = SensedSource::State::works};
-  if (observed.failed == observed.reads) {
+  if (observed.hangs) {
+    source.state = SensedSource::State::fails;
+    source.reason = "has stopped answering; `dmesg` may show a fault of the device or its driver";
+  } else if (observed.failed == observed.reads) {
     source.state = SensedSource::State::fails;
     source.reason = observed.gap.value_or("could not be read");
   } else if (seems_dead(description, observed, length)) {

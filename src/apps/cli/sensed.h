@@ -18,7 +18,7 @@ namespace parajoule::cli {
 struct SensedSource {
   enum class State {
     works = 1,
-    fails,  ///< no read gave a value
+    fails,  ///< no read gave a value, or the device hangs
     dead,   ///< a counter stood still although what it meters is on
   };
   energy::Description description;

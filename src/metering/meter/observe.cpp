@@ -137,7 +137,10 @@ std::vector<Observed> observe(std::vector<std::unique_ptr<Source>> sources, Seco
     read_until(end, all, pace);
   });
   std::vector<Observed> found;
-  for (Watched& watched : all) found.push_back(summed_up(watched));
+  const std::vector<std::string> hung = watchdog.hung_devices();
+  for (Watched& watched : all)
+    found.emplace_back(summed_up(watched)).hangs =
+        std::ranges::count(hung, watched.source.description().device) > 0;
   close_sources(std::move(sources));
   return found;
 }

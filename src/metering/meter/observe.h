@@ -30,6 +30,7 @@ struct Observed {
   std::size_t failed = 0;               ///< of them, those that gave no value
   std::optional<std::string> gap = {};  ///< the first of those, in words
   base::Seconds cost{0};                ///< of a read, the median
+  bool hangs = false;                   ///< Its device had stopped answering at the end.
   bool moved = false;                   ///< two values differed
   /// From one new number to the next: the median of a counter, whose every renewal is seen while
   /// anything draws power; of other numbers the lower quartile, for equal ones follow each other.

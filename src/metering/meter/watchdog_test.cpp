@@ -121,6 +121,7 @@ TEST_F(HungDevice, FailsUnderObservationWhileTheOthersAreRead) {
   const auto found = observe(sources(energy::Quantity::power), Seconds(0.01));
   EXPECT_THAT(found.at(0).gap.value_or(""), HasSubstr("no answer for"));
   EXPECT_EQ(found.at(1).failed, found.at(1).reads);
+  EXPECT_TRUE(found.at(0).hangs && !found.at(2).hangs);
   EXPECT_GE(found.at(2).reads, 2U);
   EXPECT_EQ(found.at(2).failed, 0U);
 }
