@@ -29,7 +29,10 @@ bool seems_dead(const Description& description, const Observed& observed, Second
 SensedSource judged(const Description& description, const Observed& observed, Seconds length) {
   SensedSource source{
       .description = description, .observed = observed, .state = SensedSource::State::works};
-  if (observed.failed == observed.reads) {
+  if (observed.hangs) {
+    source.state = SensedSource::State::fails;
+    source.reason = "has stopped answering; `dmesg` may show a fault of the device or its driver";
+  } else if (observed.failed == observed.reads) {
     source.state = SensedSource::State::fails;
     source.reason = observed.gap.value_or("could not be read");
   } else if (seems_dead(description, observed, length)) {
@@ -46,7 +49,9 @@ Sensed sensed(const meter::Options& options, Seconds length, const meter::Pace& 
   std::vector<std::unique_ptr<meter::Source>> sources;
   std::vector<Description> descriptions;
   std::vector<std::size_t> family_of;
-  for (meter::OpenedFamily& family : meter::open_families(options)) {
+  meter::Options direct = options;  // A thread between would hide a counter's cost and period.
+  direct.slow_counters = Seconds::max();
+  for (meter::OpenedFamily& family : meter::open_families(direct)) {
     for (auto& source : family.opened.sources) {
       descriptions.push_back(source->description());
       family_of.push_back(result.families.size());
@@ -58,8 +63,8 @@ Sensed sensed(const meter::Options& options, Seconds length, const meter::Pace& 
                                .sources = {},
                                .unavailable = std::move(family.opened.unavailable)});
   }
-  const std::vector<Observed> observed = meter::observe(sources, length, pace);
-  for (std::size_t i = 0; i < sources.size(); ++i)
+  const std::vector<Observed> observed = meter::observe(std::move(sources), length, pace);
+  for (std::size_t i = 0; i < observed.size(); ++i)
     result.families[family_of[i]].sources.push_back(judged(descriptions[i], observed[i], length));
   result.unmetered = meter::unmetered(descriptions);
   return result;

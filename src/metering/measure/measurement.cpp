@@ -74,15 +74,18 @@ class Run {
 
   /// A cap must be lifted in time even if the records' disk hangs from the start.
   std::unique_ptr<NodeMeter> open_meter(NodeMeter::Options options) {
-    const auto open = [options = std::move(options)] {
-      return std::make_unique<NodeMeter>(options);
-    };
-    if (!wanted_.power_cap) return open();
+    if (!wanted_.power_cap) {
+      options.has_job_ended = [this] { return link_.command().end.has_value(); };
+      return std::make_unique<NodeMeter>(std::move(options));
+    }
     constexpr Seconds between_looks{0.05};
-    meter::TimedCall<std::unique_ptr<NodeMeter>> opening(open);
-    for (bool is_lifted = false; !is_lifted && !opening.returns_within(between_looks);) {
-      is_lifted = follower_.is_told_to_end() || link_.command().end;
-      if (is_lifted) guard_.lift_cap();
+    options.has_job_ended = [this] { return has_ended_.load(); };
+    meter::TimedCall<std::unique_ptr<NodeMeter>> opening(
+        [options = std::move(options)] { return std::make_unique<NodeMeter>(options); });
+    for (bool is_lifted = false; !has_ended_ && !opening.returns_within(between_looks);) {
+      has_ended_ = link_.command().end.has_value();
+      if ((has_ended_ || follower_.is_told_to_end()) && !std::exchange(is_lifted, true))
+        guard_.lift_cap();
     }
     return opening.take();
   }
@@ -145,6 +148,7 @@ class Run {
   const lines::RegionFiles regions_;  ///< It outlives the meter, which reads it.
   std::shared_ptr<meter::JobProcesses> job_ = std::make_shared<meter::JobProcesses>();
   std::atomic<bool> told_to_end_ = false;  ///< The saver's thread reads it.
+  std::atomic<bool> has_ended_ = false;    ///< The thread that opens the meters reads it.
   std::unique_ptr<NodeMeter> meter_;
   Outcome outcome_;
 };
@@ -163,15 +167,21 @@ std::optional<Gathering> gathering_of(const Link& link, std::string& why) {
   return {};
 }
 
+struct EarlyFolders {
+  std::optional<Gathering> gathering = {};
+  lines::RegionFiles regions = {};
+};
+
 /// The command does not wait for a slow disk. If it starts before the options are read, it must
 /// already have its folders, or its phases would be lost for the whole run.
-Measurement read_options(const Request& request, const Link& link, lines::RegionFiles& regions) {
+Measurement read_options(const Request& request, const Link& link, EarlyFolders& folders) {
   constexpr Seconds patience{2};
   link.begin_stage("reading the files that the options name");
   meter::TimedCall<Measurement> reading(request.read_options);
   if (reading.returns_within(patience)) return reading.take();
   std::string why;
-  const auto gathering = gathering_of(link, why);
+  auto& [gathering, regions] = folders;
+  gathering = gathering_of(link, why);
   std::error_code failed;
   if (gathering)
     std::filesystem::create_directory(gathering->regions(), failed);
@@ -203,8 +213,9 @@ Outcome run_alone_or_together(const Guarded& wanted, lines::RegionFiles regions)
 }  // namespace
 
 Outcome run(const Request& request, Link& link) {
-  lines::RegionFiles early_regions;
-  const Measurement measurement = read_options(request, link, early_regions);
+  remove_abandoned_gatherings();
+  EarlyFolders early;
+  const Measurement measurement = read_options(request, link, early);
   link.delay_start(measurement.idle);
   link.begin_stage("asking for the GPUs' power limits");
   saver::CapGuard guard({.cap = measurement.power_cap,
@@ -212,7 +223,7 @@ Outcome run(const Request& request, Link& link) {
                          .command = measurement.limit_command,
                          .job_root = link.front.process},
                         measurement.meter.sources);
-  Outcome outcome = run_alone_or_together({measurement, guard, link}, std::move(early_regions));
+  Outcome outcome = run_alone_or_together({measurement, guard, link}, std::move(early.regions));
   link.begin_stage(restoring_limits, limits_stall_timeout);
   for (std::string& trouble : guard.end()) outcome.troubles.push_back(std::move(trouble));
   return outcome;

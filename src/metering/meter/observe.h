@@ -7,7 +7,6 @@
 #include <functional>
 #include <memory>
 #include <optional>
-#include <span>
 #include <string>
 #include <vector>
 
@@ -31,6 +30,7 @@ struct Observed {
   std::size_t failed = 0;               ///< of them, those that gave no value
   std::optional<std::string> gap = {};  ///< the first of those, in words
   base::Seconds cost{0};                ///< of a read, the median
+  bool hangs = false;                   ///< Its device had stopped answering at the end.
   bool moved = false;                   ///< two values differed
   /// From one new number to the next: the median of a counter, whose every renewal is seen while
   /// anything draws power; of other numbers the lower quartile, for equal ones follow each other.
@@ -42,8 +42,9 @@ struct Observed {
 };
 
 /// Reads all sources for about `length`, each about eight times in the period it states, but none
-/// more often than every 0.2 ms. In the order of `sources`; each is read at least twice.
-std::vector<Observed> observe(std::span<const std::unique_ptr<Source>> sources,
-                              base::Seconds length, const Pace& pace = node_pace());
+/// more often than every 0.2 ms. In the order of `sources`; each is read at least twice, unless
+/// it has no new answer. The reads of a device that hangs fail.
+std::vector<Observed> observe(std::vector<std::unique_ptr<Source>> sources, base::Seconds length,
+                              const Pace& pace = node_pace());
 
 }  // namespace parajoule::meter
