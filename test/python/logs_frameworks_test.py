@@ -12,8 +12,10 @@ import contextlib
 import copy
 import gc
 import io
+import itertools
 import json
 import logging
+import math
 import os
 import pathlib
 import sqlite3
@@ -21,6 +23,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import types
 import unittest
 import weakref
 from unittest import mock
@@ -52,6 +55,7 @@ from frameworks_test import (
 )
 from huggingface_hub import ModelCard
 from lightning.pytorch import loggers
+from lightning.pytorch.utilities import CombinedLoader
 from parajoule.logs import accelerate as for_accelerate
 from parajoule.logs import transformers as for_transformers
 from parajoule.logs.lightning import EnergyCallback
@@ -467,6 +471,157 @@ class Counts(TestCase):
             return (1e4 * card["emissions"] - own) / first["energy/measured_joules"]
         self.assertAlmostEqual(self.alone(train), 1, 3)
         self.assertAlmostEqual(self.alone(lambda: train(model_init=lambda: Pairs(2, 2))), 0, 3)
+
+
+def texts(samples, batch_size, length=5):
+    row = {"input_ids": torch.ones(length).long(), "attention_mask": torch.arange(length) < 2}
+    return DataLoader([row] * samples, batch_size)
+
+
+def ready_batches(**named):
+    return DataLoader([next(iter(texts(rows, rows))) for rows in (4, 4, 3)], **named)
+
+
+class Loaders(TestCase):
+    """Each expected list has the samples, the tokens, and those without padding."""
+
+    maxDiff = None
+
+    def check(self, train, cases):
+        def counted(case):
+            with mock.patch("parajoule.logs.log.EnergyLog.step") as step:
+                train(case)
+            sums = map(sum, zip(*(call[0] for call in step.call_args_list)))
+            return [None if math.isnan(each) else round(each) for each in sums]
+
+        found = on_ranks(lambda _: [counted(case) for case, _ in cases.values()], count=1)[0]
+        self.assertEqual(dict(zip(cases, found)), {name: each[1] for name, each in cases.items()})
+
+    def test_accelerate(self):
+        def train(loop):
+            accelerator = Accelerator(cpu=True)
+            own = types.SimpleNamespace(prepare=accelerator.prepare)
+            own.model, own.long, own.short = accelerator.prepare(
+                torch.nn.Embedding(2, 2), texts(14, 4), texts(4, 2, length=3))
+            log = for_accelerate.log_energy(accelerator)
+            for _ in loop(own):
+                accelerator.backward(own.model(torch.zeros(1).long()).sum())
+            log.close()
+
+        def epochs(loader, count):
+            return (batch for _ in range(count) for batch in loader)
+
+        def in_groups(batches, size):
+            while group := list(itertools.islice(batches, size)):
+                yield from group
+
+        def evaluating(evaluate, before_backward):
+            def loop(own):
+                for _ in own.long:
+                    if before_backward:
+                        evaluate(own)
+                    yield
+                    if not before_backward:
+                        evaluate(own)
+            return loop
+
+        def endless(own):
+            return next(vars(own).setdefault("stream", epochs(own.short, 99)))
+
+        def in_evaluation_mode(own):
+            own.model.eval()
+            endless(own)
+            own.model.train()
+
+        def after_a_look(own):
+            next(iter(own.long)), next(iter(own.short))
+            yield from own.long
+
+        def without_gradients(own):
+            own.model.eval()
+            batches = iter(own.long)
+            while torch.no_grad()(lambda: next(batches, None))():
+                yield
+
+        one, both = [14, 70, 28], [18, 82, 36]
+        evaluations = {"whole": lambda own: list(own.short),
+                       "a part": lambda own: list(itertools.islice(own.short, 2)),
+                       "of the training data": lambda own: list(own.long),
+                       "endless, without gradients": torch.no_grad()(endless),
+                       "endless, in evaluation mode": in_evaluation_mode}
+        self.check(train, {
+            "the first is longer": (
+                lambda own: (0 for _ in range(2) for _ in zip(own.long, own.short)), [24, 104, 48]),
+            "the second is longer": (lambda own: zip(own.short, own.long), [12, 52, 24]),
+            "the shorter begins again": (lambda own: zip(own.long, epochs(own.short, 9)), [22, 94, 44]),
+            "the shorter ends": (lambda own: itertools.zip_longest(own.long, own.short), both),
+            "one after the other": (lambda own: itertools.chain(own.long, own.short), both),
+            "a pass for each": (lambda own: (
+                batch for pair in zip(own.long, own.short) for batch in pair), [12, 52, 24]),
+            "in turns": (lambda own: map(next, [iter(own.long), iter(own.short)] * 2), [12, 52, 24]),
+            "one loader twice": (lambda own: zip(own.long, own.long), [28, 140, 56]),
+            "a new way for each batch": (
+                lambda own: (next(iter(own.short)) for _ in own.long), [22, 94, 44]),
+            "read ahead": (lambda own: in_groups(zip(own.short, own.long), 2), [12, 52, 24]),
+            "read ahead across epochs": (lambda own: in_groups(epochs(own.long, 2), 3), [28, 140, 56]),
+            "skipped batches": (lambda own: itertools.islice(own.long, 2, None), [6, 30, 12]),
+            "a look at the data": (after_a_look, one),
+            "a training that looks like an evaluation": (without_gradients, one),
+            "a look after each step": (evaluating(lambda own: next(iter(own.short)), False), one),
+            **{f"evaluation: {name}, {before}": (evaluating(evaluate, before), one)
+               for name, evaluate in evaluations.items() for before in (False, True)},
+            "ready batches": (lambda own: own.prepare(ready_batches(batch_size=None)), [11, 55, 22]),
+            "ready batches as single items": (
+                lambda own: own.prepare(ready_batches(collate_fn=lambda items: items[0])), [11, 55, 22]),
+        })
+
+    def test_lightning(self):
+        class Module(lightning.LightningModule):
+            def __init__(self):
+                super().__init__()
+                self.table = torch.nn.Embedding(2, 2)
+
+            def training_step(self, batch):
+                return self.table.weight.sum()
+
+            def validation_step(self, batch):
+                pass
+
+            def configure_optimizers(self):
+                return torch.optim.SGD(self.parameters(), 0.1)
+
+        class Unpacking(Module):
+            def on_before_batch_transfer(self, batch, dataloader_idx):
+                return batch["a"] if self.training else batch
+
+        class Taking(Module):
+            def training_step(self, dataloader_iter):
+                next(dataloader_iter), next(dataloader_iter)
+                return self.table.weight.sum()
+
+        def train(case):
+            module, loaders = case
+            lightning.Trainer(callbacks=[EnergyCallback()], max_epochs=1, accelerator="cpu", logger=False,
+                              enable_checkpointing=False, enable_progress_bar=False,
+                              enable_model_summary=False).fit(module(), loaders, texts(6, 3))
+
+        long, short, cycled, unknown = texts(14, 4), texts(4, 2, length=3), [22, 94, 44], [None] * 3
+        pairs = DataLoader(short.dataset, 2,
+                           collate_fn=lambda rows: torch.utils.data.default_collate(2 * rows))
+        self.check(train, {
+            "list": ((Module, [long, short]), cycled),
+            "dictionary": ((Module, {"a": long, "b": short}), cycled),
+            "nested": ((Module, {"a": [short, short], "b": long}), [30, 118, 60]),
+            "min_size": ((Module, CombinedLoader([long, short], "min_size")), [12, 52, 24]),
+            "max_size": ((Module, CombinedLoader([short, long], "max_size")), [18, 82, 36]),
+            "each has its batch size": ((Module, [long, pairs]), [22, 118, 60]),
+            "one is unpacked": ((Unpacking, {"a": long}), [14, 70, 28]),
+            "two are rearranged": ((Unpacking, {"a": long, "b": short}), unknown),
+            "a step takes two batches": ((Taking, long), unknown),
+            "ready batches": ((Module, ready_batches(batch_size=None)), [11, 55, 22]),
+            "ready batches as single items": (
+                (Module, ready_batches(collate_fn=lambda items: items[0])), [11, 55, 22]),
+        })
 
 
 class ListTracker(GeneralTracker):

@@ -6,19 +6,18 @@
 
 from __future__ import annotations
 
-import collections
 import functools
 import json
 import pathlib
-import weakref
-from typing import Any, Callable, Iterator
+from typing import Any, Callable, Iterator, Sequence
 
 from accelerate.data_loader import DataLoaderDispatcher, DataLoaderShard
 
 from parajoule.logs.guard import guarded, warn
+from parajoule.logs.loaders import Waiting, total
 from parajoule.logs.log import EnergyLog
 from parajoule.logs.wrapping import Owner, wrap
-from parajoule.phases.counting import UNKNOWN, BatchCounter
+from parajoule.phases.counting import UNKNOWN
 
 __all__ = ["log_energy"]
 
@@ -47,34 +46,23 @@ def log_energy(accelerator: Any, carbon: float | None = None, pue: float = 1.0) 
 
 
 class _Batches:
-    """The sizes of the latest loader's batches that have had no backward pass yet. They are noted in
-    the loaders, because a hook on the model would break torch.compile(fullgraph=True)."""
+    """The sizes of the batches that have had no backward pass yet. They are noted in the loaders,
+    because a hook on the model would break torch.compile(fullgraph=True)."""
 
     def __init__(self) -> None:
-        self.waiting: collections.deque[tuple[float, ...]] = collections.deque(maxlen=256)
+        self.waiting = Waiting()
         self.accelerator: Callable[[], Any] = lambda: None  # the latest that logs its energy
-        self._counters: weakref.WeakKeyDictionary[Any, BatchCounter] = weakref.WeakKeyDictionary()
-        self._loader = 0
         for kind in (DataLoaderShard, DataLoaderDispatcher):
             kind.__iter__ = self._noting(kind.__iter__)
 
     def _noting(self, iterate: Callable[[Any], Iterator[Any]]) -> Callable[[Any], Iterator[Any]]:
         @functools.wraps(iterate)
         def batches(loader: Any) -> Iterator[Any]:
-            for batch in iterate(loader):
-                if id(loader) != self._loader:
-                    self._loader = id(loader)
-                    self.waiting.clear()
-                counts = guarded("counting samples").call(self._count, batch, loader)
-                self.waiting.append(counts or UNKNOWN)
-                yield batch
+            return self.waiting.noting(iterate(loader), loader, self._models)
         return batches
 
-    def _count(self, batch: Any, loader: Any) -> tuple[float, ...]:
-        if loader not in self._counters:
-            self._counters[loader] = BatchCounter()
-        models = getattr(self.accelerator(), "_models", ())
-        return self._counters[loader].count(batch, loader, models[0] if models else None)
+    def _models(self) -> Sequence[Any]:
+        return getattr(self.accelerator(), "_models", ())
 
 
 _batches = functools.lru_cache(maxsize=None)(_Batches)
@@ -95,9 +83,10 @@ class _Logging:
     def _backward(self, backward: Callable[..., Any], *values: Any, **named: Any) -> Any:
         """A batch counts once, however many backward passes it has."""
         result = backward(*values, **named)
-        if _batches().waiting:
-            batch = _batches().waiting.popleft()
-            self.log.step(*guarded("counting samples").call(self._share_of, *batch) or UNKNOWN)
+        batches = _batches().waiting.take()
+        if batches:
+            counts = guarded("counting samples").call(self._share_of, *total(batches))
+            self.log.step(*counts or UNKNOWN)
         return result
 
     def _share_of(self, *counts: float) -> list[float]:

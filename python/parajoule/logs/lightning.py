@@ -10,8 +10,9 @@ from typing import Any
 
 from parajoule._lightning import Callback
 from parajoule.logs.guard import guarded, warn
+from parajoule.logs.loaders import Combined
 from parajoule.logs.log import EnergyLog, check_factors
-from parajoule.phases.counting import UNKNOWN, BatchCounter
+from parajoule.phases.counting import UNKNOWN
 
 __all__ = ["EnergyCallback"]
 
@@ -31,12 +32,13 @@ class EnergyCallback(Callback):
         self._state: dict[str, Any] = {}  # from a checkpoint, or from the previous fit
         self._resumes = False
         self._share = 1.0  # of a batch, if several ranks see it
-        self._counter = BatchCounter()
+        self._counter = Combined()
+        self._began_at = 0  # the index of the batch with which this step began
 
     def on_fit_start(self, trainer: Any, pl_module: Any) -> None:
         with guarded("starting the energy log"):
             self._share, resumes, self._resumes = math.nan, self._resumes, False
-            self._counter = BatchCounter()
+            self._counter = Combined()
             self._log = EnergyLog(*self._factors, trainer.default_root_dir)
             if resumes or trainer.global_step > 0:
                 self._log.load_state_dict(self._state)
@@ -45,12 +47,17 @@ class EnergyCallback(Callback):
             if not trainer.loggers and trainer.is_global_zero:
                 warn("the Trainer has no logger, so the energy is only kept in checkpoints")
 
+    def on_train_batch_start(self, trainer: Any, pl_module: Any, batch: Any, batch_idx: int) -> None:
+        self._began_at = batch_idx
+
     def on_train_batch_end(self, trainer: Any, pl_module: Any, outputs: Any, batch: Any,
                            batch_idx: int) -> None:
         if self._log:
-            counts = UNKNOWN
-            with guarded("counting samples"):
-                counts = self._counter.count(batch, trainer.train_dataloader, pl_module)
+            counts: tuple[float, ...] = UNKNOWN
+            # A step that takes several batches from its `dataloader_iter` shows only the last.
+            if batch_idx <= self._began_at + 1:
+                with guarded("counting samples"):
+                    counts = self._counter.count(batch, trainer.train_dataloader, pl_module)
             self._log.step(*(count * self._share for count in counts))
             with guarded("logging the energy"):
                 if (trainer._logger_connector.should_update_logs
