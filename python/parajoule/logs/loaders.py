@@ -10,8 +10,7 @@ from typing import Any, Callable, Iterable, Iterator, Sequence
 import torch
 
 from parajoule.logs.guard import guarded
-from parajoule.phases.counting import UNKNOWN, BatchCounter, batch_size_of, entries_in
-from parajoule.phases.guard import tolerated
+from parajoule.phases.counting import UNKNOWN, BatchCounter, batch_size_of, is_ready_batch
 
 MOST_BATCHES = 256  # that wait for a backward pass, in one way through a loader
 MOST_WAYS = 256  # that are read for one backward pass
@@ -22,17 +21,8 @@ def total(batches: Iterable[Sequence[float]]) -> tuple[float, ...]:
 
 
 def _count(counter: BatchCounter, batch: Any, loader: Any, model: Any) -> tuple[float, ...]:
-    is_ready = batch_size_of(loader) == 1 and _is_ready_batch(batch)
+    is_ready = batch_size_of(loader) == 1 and is_ready_batch(batch)
     return counter.count(batch, None if is_ready else loader, model)
-
-
-def _is_ready_batch(item: Any) -> bool:
-    """Whether a loader's single item may be a whole batch: its inputs and targets have more rows."""
-    with tolerated:  # Containers may throw.
-        tensors = [each.tensor for each in entries_in(item)]
-        return len(tensors) > 1 and tensors[0].dim() in (2, 4, 5) and (
-            len(tensors[0]) == len(tensors[-1]) > 1)
-    return False
 
 
 class Combined:
