@@ -379,7 +379,7 @@ class CourseTest(unittest.TestCase):
             self.assertEqual((loop.samples(), loop.column(4), loop.said()), ([4] * 10, ["64"] * 10, []))
 
     def replay(self, graph: Graph) -> None:
-        self.loop.mark(Course.replay, self.loop.place(graph.kind(), "main:13"))
+        self.loop.mark(Course.replay, (graph, self.loop.place(kinds.REPLAY, "main:13")))
         self.loop.passes(2)
         self.loop.mark(Course.replayed, graph)
 

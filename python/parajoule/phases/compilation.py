@@ -11,7 +11,7 @@ from typing import Any, Callable, Iterator
 from .course import Course
 from .graphs import Graph
 from .recorder import ANY_THREAD, Recorder
-from .table import COMPILATION
+from .table import COMPILATION, REPLAY
 
 DEPTH = 2  # of lists and dictionaries in which a compiled function's arguments are looked for
 MOST_ARGUMENTS = 64
@@ -127,8 +127,8 @@ def _marked_replay(inner: Callable[[Any], Any], recorder: Recorder, inside: set[
             recorder.safely(recorder.succeeds)
             recorder.safely(recorder.follow, None)
         graph = vars(self).get("_parajoule_graph", unknown)
-        mark = recorder.safely(recorder.stacks.mark, graph.kind())
-        recorder.add((monotonic(), thread, Course.replay, mark))
+        mark = recorder.safely(recorder.stacks.mark, REPLAY)
+        recorder.add((monotonic(), thread, Course.replay, (graph, mark)))
         try:
             return inner(self)
         finally:

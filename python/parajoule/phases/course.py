@@ -188,10 +188,14 @@ class Course:
             self.preparing.pop()
             self.timeline.end(at, COMPILATION)
 
-    def replay(self, at: float, mark: Mark) -> None:
+    def replay(self, at: float, about: tuple[Graph, Mark]) -> None:
         """A CUDA graph is replayed outside a model, until `replayed`."""
+        graph, mark = about
+        if graph.kind() != kinds.REPLAY:
+            self.infer(at, self.table.mark(graph.kind(), mark.stack))
+            return
         self._updates.went_on, self._inferences = True, 0
-        self.timeline.begin(at, mark.kind, mark)
+        self.timeline.begin(at, kinds.REPLAY, mark)
 
     def replayed(self, at: float, graph: Graph) -> None:
         self.timeline.end(at, graph.kind())
@@ -360,11 +364,11 @@ class Course:
         self._undecided = []
 
     def _dismiss(self) -> None:
-        """The undecided ways have led to no backward pass."""
-        if self.trained:
+        """The undecided ways have led to no backward pass, and neither have their calls."""
+        if self._undecided:
             self._calls = [each for each in self._calls if each.mark.is_trained]
-            for way in self._undecided:
-                self.loading.add_evaluation(way)
+        for way in self._undecided if self.trained else ():
+            self.loading.add_evaluation(way)
         self._undecided = []
 
     def _ended(self, at: float, loaded: int = 0) -> Step:

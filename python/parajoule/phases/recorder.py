@@ -129,10 +129,9 @@ class Recorder:
     def _forked(self) -> None:
         if self._output is not None:
             self._output.close()
-        if self._device is not None:
-            # CUDA does not work after a fork, and destroying an event would abort the process.
-            ctypes.pythonapi.Py_IncRef(ctypes.py_object((self._device, self.sharing)))
-            self._device = None
+        # CUDA does not work after a fork, and destroying an event would abort the process.
+        ctypes.pythonapi.Py_IncRef(ctypes.py_object((self._device, self.sharing, self.returns)))
+        self._device = None
         self._begin()
 
     def begin_again(self) -> None:
