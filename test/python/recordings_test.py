@@ -19,8 +19,12 @@ MISSED = {
     "megatron": ["data_wait 3%, not 8% to 8%", "exposed_communication 26%, not 17% to 17%"],
     # The model gets points, and nothing shows how many of them belong to one ray.
     "nerf": ["614400 samples, not [38400]"],
+    # Its timers call it forward where the generator's result is detached.
+    "stargan": ["forward 24%, not 53% to 56%", "inference 30%, not 0% to 0%"],
     # PyTorch's wrapper of each parameter's optimizer, within the backward pass, lies outside our mark.
-    "torchtune": ["backward 66%, not 60% to 60%", "update 8%, not 14% to 14%"]}
+    "torchtune": ["backward 66%, not 60% to 60%", "update 8%, not 14% to 14%"],
+    # No update follows its last two batches, and it copies the model for a checkpoint in the loop.
+    "yolov5": ["272 samples, not [288]", "checkpoint 9%, not 18% to 18%", "other 17%, not 1% to 4%"]}
 
 
 def faults_of(file, is_slow=False):

@@ -116,6 +116,13 @@ class Batch:
         self.candidates: list[Entry] = []  # the first tensor, and others that may be texts like it
         self.texts: list[Entry] = []  # the candidates whose elements are tokens
         self.may_be_text = False  # `Lookups` may correct the texts.
+        tensor: Any = value[0] if type(value) is tuple and value else None
+        if type(tensor) is sys.modules["torch"].Tensor and tensor.is_floating_point() and (
+                not tensor.is_nested):  # The usual input needs no search.
+            shape = tuple(tensor.shape)
+            if shape and _NUMBERS.issuperset(map(type, shape)):
+                self.first, self.shape = Entry(tensor, "", None, (value,), False), shape
+                return
         with tolerated:  # Nested tensors have no shape, and containers may throw.
             entries = entries_in(value)
             first = next(entries, None)

@@ -37,12 +37,12 @@ class PhaseLines:
     """Makes the lines `P <begin> <end> <phase>`. The time between steps usually gets none."""
 
     def __init__(self, begin: float) -> None:
-        self._short = Spans(begin)  # that are not written yet
+        self.short = Spans(begin)  # that are not written yet
         self._lines: list[str] = []
 
     def add(self, phase: str, begin: float, end: float, needs_line: bool) -> None:
         if end - begin < (PAUSE if phase in (EVALUATION, SAVE) else SHORT):
-            self._short.times[phase] += end - begin
+            self.short.times[phase] += end - begin
             return
         self._end_short(end)
         if phase != OTHER or needs_line:
@@ -53,9 +53,9 @@ class PhaseLines:
         return "".join(self._lines)
 
     def _end_short(self, next_begin: float) -> None:
-        begin = self._short.begin
-        for phase, end in self._short:
+        begin = self.short.begin
+        for phase, end in self.short:
             if phase != OTHER:
                 self._lines.append(f"P {begin:.6f} {end:.6f} {phase}\n")
             begin = end
-        self._short = Spans(next_begin)
+        self.short = Spans(next_begin)

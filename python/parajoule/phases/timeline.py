@@ -16,7 +16,7 @@ from typing import Any, Callable
 
 from . import table as kinds
 from .naming import OTHER, Naming
-from .spans import PhaseLines
+from .spans import PAUSE, PhaseLines
 from .stacks import Sample
 from .table import CALLS, COMPILATION, LOADER, SAVE, STEPS, WAIT, Mark, Row, Span, Stack, Table
 
@@ -27,7 +27,8 @@ PATIENCE = 2.0  # seconds for which they wait
 SHORTEST_CLASS = 1 / 128  # seconds; each further class of lengths is four times as long
 UNSAMPLED = 0.25  # seconds of a piece that its samples may leave out
 GROWTH = 1.5  # of the steps, after which the rows are named again
-_NO_NEIGHBOURS = (LOADER, WAIT, COMPILATION, kinds.RECOMPUTATION)
+_NO_NEIGHBOURS = frozenset([LOADER, WAIT, COMPILATION, kinds.RECOMPUTATION])
+_WAITS = frozenset([WAIT, kinds.EXCHANGE])
 
 
 class Timeline:
@@ -190,7 +191,7 @@ class Timeline:
             row.seconds += end - times[-1]
             rows.append(row)
             times.append(end)
-            if mark and mark.kind in (WAIT, kinds.EXCHANGE):
+            if mark and mark.kind in _WAITS:
                 self._waits[span.rows[()]] += seconds
         self._pending.clear()
         if len(rows) - self._cuts[-1] > MOST_KEPT:
@@ -211,13 +212,16 @@ class Timeline:
         return span.usual
 
     def _lines_of(self, begin: int, end: int, first: int, last: int = -1) -> str:
-        rows, times = self._rows, self._times
+        times = self._times
         lines = PhaseLines(times[min(begin, end)])
-        phases = [row.phase for row in rows[begin:end]]
+        phases = [row.phase for row in self._rows[begin:end]]
         for place, phase, following in zip(range(begin + 1, end + 1), phases, [*phases[1:], ""]):
             if following != phase:
-                # The time between steps is written only where it begins or ends the loop.
-                lines.add(phase, times[begin], times[place], place == last or begin == first)
+                seconds = times[place] - times[begin]
+                if seconds < PAUSE:
+                    lines.short.times[phase] += seconds
+                else:  # The time between steps is written only where it begins or ends the loop.
+                    lines.add(phase, times[begin], times[place], place == last or begin == first)
                 begin = place
         return lines.text()
 

@@ -50,8 +50,10 @@ void explain_starving(const Run& run, Finding& finding) {
     finding.remedy =
         remedy_for(loader.is_persistent ? "too few persistent workers" : "too few workers", run,
                    fmt::to_string(workers->count));
-  else if (is_quick)
+  else if (wait < handover)
     finding.remedy = remedy_for("quick batches", run);
+  else if (is_quick)
+    finding.remedy = remedy_for("short epochs", run);
   else
     finding.remedy = remedy_for("loader without free cores", run);
   if (workers && workers->hidden_share < 1) {

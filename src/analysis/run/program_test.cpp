@@ -213,7 +213,7 @@ TEST(ProgramLoader, TheRemedyFitsItsSettingsAndTheCores) {
   EXPECT_THAT(remedy({{"loader_workers", "8"}, {"loader_batches", "20000"}}),
               HasSubstr("prepare the data once"));
   EXPECT_THAT(remedy({{"loader_batches", "6000"}, {"loader_epochs", "1000"}}),
-              HasSubstr("slice whole batches"));
+              HasSubstr("gain nothing from workers"));
   EXPECT_THAT(remedy({{"loader_batches", "100000"}}), HasSubstr("slice whole batches"));
   EXPECT_EQ(
       remedy({{"loader_workers", "2"}, {"loader_restarts", "9"}, {"loader_restart_seconds", "50"}}),

@@ -87,6 +87,7 @@ constexpr Remedy remedies[] = {
     {"too few persistent workers", "transformers", "set dataloader_num_workers={}"},
     {"too few persistent workers", "", "give the DataLoader num_workers={}"},
     {"loader without free cores", "", "prepare the data once, or get more cores for num_workers"},
+    {"short epochs", "", "prepare the data once; epochs this short gain nothing from workers"},
     {"quick batches", "", "slice whole batches from tensors, or use larger ones"},
     {"evaluating function", "transformers",
      "raise eval_steps (with eval_strategy=\"steps\"), or make {} cheaper"},
