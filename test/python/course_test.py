@@ -362,7 +362,8 @@ class CourseTest(unittest.TestCase):
         for has_update in (False, True):
             loop = self.loop = Loop()
             loop.step(4, 64)
-            graph, loop.mark = Graph(), lambda call, about=None: graph.note(call, about)
+            graph = Graph()
+            loop.mark = lambda call, about=None, graph=graph: graph.note(call, about)
             loop.call(4, 64)
             loop.begin_backward()
             loop.mark(Course.passed)

@@ -25,6 +25,7 @@ from parajoule.phases.table import Table
 from torch import nn
 from torch.utils.data import DataLoader
 
+
 def between_steps(work, steps=3):
     """Records a training of a slow model, which does `work` with it after each step."""
     def batches(model):
@@ -325,6 +326,19 @@ class Threads(unittest.TestCase):
         told = recorded(lambda: program(is_alone=True))
         self.assertEqual((told.samples, told.said), ([4] * 4, []))
         self.assertEqual(recorded(lambda: program(is_alone=False)).said, [course.THREADS])
+
+    def test_threads_that_begin_at_once_do_not_end_the_recording(self):
+        def program():
+            sys.setswitchinterval(1e-6)
+            start = threading.Barrier(3)
+            texts = [torch.ones(2, 5, dtype=torch.long)] * 4
+            for thread in [self.in_thread(lambda: (start.wait(), train(texts, nn.Embedding(2, 2))))
+                           for _ in range(3)]:
+                thread.join()
+            return marks._recorder.guard.works
+
+        for _ in range(10):
+            self.assertTrue(recorded(program).result)
 
     def test_trials_at_once_get_a_warning_and_no_samples(self):
         def program():

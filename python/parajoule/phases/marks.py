@@ -53,7 +53,8 @@ class _Between:
     it is pickled as `step` alone.
     """
 
-    def __init__(self, before: Callable[..., Any], step: Callable[..., Any], after: Callable[..., Any]) -> None:
+    def __init__(self, before: Callable[..., Any], step: Callable[..., Any],
+                 after: Callable[..., Any]) -> None:
         self._before, self._step, self._after = before, step, after
 
     def __call__(self, *arguments: Any, **named: Any) -> Any:

@@ -152,7 +152,7 @@ class Models:
         mark.callee, returns, self._call = type(module).__name__, recorder.returns, (mark, known)
         recorder.gradients.cut(mark)
         if not has_gradients:
-            if returns.wants(mark, recorder.conditions.updates):
+            if thread == recorder.thread and returns.wants(mark, recorder.conditions.updates):
                 returns.add(mark, Batch((*arguments, named), None).first.tensor)
             self._encoded = None
             recorder.add((now, thread, Course.infer, mark))
@@ -163,7 +163,8 @@ class Models:
         given.mark, tensor = mark, batch.first.tensor
         if type(tensor) is self._torch.Tensor and tensor.is_meta:  # a dry run
             return None
-        if returns.searches if mark.is_trained else returns.wants(mark, recorder.conditions.updates):
+        if thread == recorder.thread and (returns.searches if mark.is_trained
+                                          else returns.wants(mark, recorder.conditions.updates)):
             returns.add(None if mark.is_trained else mark, tensor)
         if recorder.sharing.active:
             self._gather_evidence(module, known, given, tensor)

@@ -16,7 +16,7 @@ from collections import Counter
 from typing import Any
 
 from . import table as kinds
-from .table import BACKWARD, CALLS, LOADER, SAVE, STEPS, UPDATE, WAIT, Frame, Mark, Row, Stack, Table
+from .table import BACKWARD, CALLS, LOADER, SAVE, STEPS, UPDATE, WAIT, Frame, Mark, Row, Stack
 
 FORWARD, INFERENCE, EVALUATION, OTHER = "forward", "inference", "evaluation", "other"
 LEAST_RETURNED = 0.2  # of the inputs; the openings of a game return by chance
@@ -51,17 +51,30 @@ class Site:
 
 
 class Naming:
-    def __init__(self, table: Table) -> None:
+    def __init__(self, table: kinds.Table) -> None:
         self._table = table
         marks = [mark for mark in table.marks.copy().values() if mark.runs]
-        self._has_optimizer = any(mark.kind in STEPS for mark in marks)
-        passes = [mark for mark in marks if mark.kind in (STEPS if self._has_optimizer else [BACKWARD])]
+        updates = [mark for mark in marks if mark.kind in STEPS]
+        passes = [mark for mark in marks if mark.kind == BACKWARD]
+        self._has_optimizer = bool(updates)
         # The names of these functions say nothing: `train_and_evaluate` does both.
-        self._trainers = {frame[:2] for mark in passes for frame in mark.stack}
+        self._trainers = {frame[:2] for mark in updates or passes for frame in mark.stack}
         # A test may attack or adapt a model with gradients, without training it.
-        self._tests = {frame[:2] for mark in marks for frame in mark.stack
-                       if mark.kind == BACKWARD and self._is_named((frame,))}
+        self._tests = {frame[:2] for mark in passes if not self._is_usual(mark.steps)
+                       for frame in mark.stack if self._is_named((frame,))}
         self._training = set(filter(self._trains, marks))
+        self._datasets = {each for mark in marks if mark.is_trained for each in mark.datasets}
+        self._find_path()
+        self._find_sites(set(marks) - self._training)
+        self._purposes: dict[Mark | None, str] = {
+            mark: self._purpose_of_call(mark) for mark in marks
+            if mark.kind in CALLS and mark not in self._training}
+        if table.has_environments and INFERENCE not in self._purposes.values():  # It must act.
+            for mark in filter(None, self._purposes):
+                if self.feeds(self.site(mark.stack)) or not self._is_named(mark.stack):
+                    self._purposes[mark] = INFERENCE
+
+    def _find_path(self) -> None:
         self._path: dict[Frame, Any] = {}
         self._parts: dict[int, str] = {}  # by the id of a node of the path
         for mark in self._training:
@@ -69,32 +82,32 @@ class Naming:
             for frame in mark.stack:
                 node = node.setdefault(frame, {})
                 self._parts[id(node)] = phase if self._parts.get(id(node), phase) == phase else ""
-        lines = {frame for mark in self._training for frame in mark.stack}
-        self._forks = {key for key, count in Counter(frame[:2] for frame in lines).items() if count > 1}
-        self._datasets = {each for mark in marks if mark.is_trained for each in mark.datasets}
+        frames = {frame for mark in self._training for frame in mark.stack}
+        lines = Counter(frame[:2] for frame in frames)
+        self._forks = {function for function, count in lines.items() if count > 1}
+
+    def _find_sites(self, marks: set[Mark]) -> None:
         self._sites: dict[Any, Site] = {}
         self._sites_of_stacks: dict[Stack, Site] = {}
-        for mark in set(marks) - self._training:
+        for mark in marks:
             self.site(mark.stack).marks.add(mark)
-        for span in table.spans.values():
+        for span in self._table.spans.values():
             stacks = [span.within.stack] if span.within else filter(None, span.rows)
             for site in set(map(self.site, stacks)):
-                site.recurs |= 0 < span.step < table.steps
+                site.recurs |= 0 < span.step < self._table.steps
                 site.runs += 0 if span.within else span.runs
         # Around a loop whose pauses recur, a further one may repeat the whole training.
-        epochs = [site.depth for site in self._sites.values() if site.recurs and site.marks and not (
-            self._is_usual(max(mark.steps for mark in site.marks)))]
-        self._loop_depth = min(epochs, default=0)
-        self._marks_in_loop = self._training | {mark for site in self._sites.values() for mark in site.marks
-                                                if site.recurs or self._would_recur(site) and (mark.last_step > 0 or mark.is_trained)}
-        self._purposes = {mark: self._purpose_of_call(mark) for mark in marks
-                          if mark.kind in CALLS and mark not in self._training}
-        if table.has_environments and INFERENCE not in self._purposes.values():  # It must act.
-            self._purposes.update({mark: INFERENCE for mark in self._purposes if self.feeds(
-                self.site(mark.stack)) or not self._is_named(mark.stack)})
+        self._loop_depth = min(
+            (site.depth for site in self._sites.values() if site.recurs and site.marks
+             and not self._is_usual(max(mark.steps for mark in site.marks))), default=0)
+        self._marks_in_loop = self._training | {
+            mark for site in self._sites.values() for mark in site.marks
+            if site.recurs or self._would_recur(site) and (mark.last_step > 0 or mark.is_trained)}
 
     def site(self, stack: Stack) -> Site:
         if stack not in self._sites_of_stacks:
+            if len(self._sites_of_stacks) > kinds.MOST_MARKS + kinds.MOST_ROWS:
+                self._sites_of_stacks.clear()
             self._sites_of_stacks[stack] = self._find_site(stack)
         return self._sites_of_stacks[stack]
 
@@ -146,10 +159,10 @@ class Naming:
                 frame.is_library and _says("queues?_py_.*get", frame.file + "/" + frame.function)
                 for frame in called):  # rule 10
             return LOADER
-        is_rare = row.span.is_long and row.span.step and not self._is_usual(max(site.runs, row.span.runs))
-        if stack and (is_rare or self.logs(stack)):
+        is_rare = not self._is_usual(max(site.runs, row.span.runs))
+        if stack and (is_rare and row.span.is_long and row.span.step or self.logs(stack)):
             return OTHER  # rule 11
-        if any(frame.function.endswith("zero_grad") for frame in called):  # rule 14
+        if any(frame.function.endswith("zero_grad") for frame in called):  # rule 12
             return UPDATE
         if site.part in (FORWARD, BACKWARD, UPDATE):  # rule 12
             return site.part
@@ -213,7 +226,8 @@ class Naming:
             node, depth = node[stack[depth]], depth + 1
         if not stack:
             return self._sites.setdefault((), Site(0, False, False, ""))
-        frame, key = stack[depth], (id(node), stack[depth])
+        frame = stack[depth]
+        key: tuple[int, Any] = id(node), frame
         lines = [each.line for each in node if each[:2] == frame[:2]]
         part = self._parts.get(id(node), "")
         if not lines and depth:  # The line above calls this function as well as the training.
@@ -246,7 +260,8 @@ class Naming:
             return EVALUATION
         if mark and mark.is_trained:  # a batch of the training
             return None
-        sites = [self.site(each.stack) if purpose else None for each, purpose in zip(neighbours, purposes)]
+        sites = [self.site(each.stack) if each and each in self._purposes else None
+                 for each in neighbours]
         if (EVALUATION, site) in zip(purposes, sites):
             return EVALUATION
         # What precedes or follows a series of calls may be anything, such as a collection of garbage.

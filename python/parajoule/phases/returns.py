@@ -18,6 +18,7 @@ from .table import Mark
 
 CALLS = 64  # of a mark whose inputs are kept; so many rows are kept, and batches searched
 LATER_CALLS = 32
+MOST_MARKS = 256
 ROWS_OF_A_CALL = 8
 MOST_BYTES = 1 << 18  # of an input, from its beginning
 LONGEST_ROW = 4096  # bytes, from its middle
@@ -37,6 +38,8 @@ class Returns:
 
     def wants(self, mark: Mark, updates: int) -> bool:
         """The first calls after some further `updates` show whether the mark repeats its inputs."""
+        if len(self._calls) >= MOST_MARKS and mark not in self._calls:
+            return False
         first, calls, later_calls = self._calls.get(mark, (updates, 0, 0))
         if updates > first and later_calls < min(calls, LATER_CALLS):
             self._calls[mark] = first, calls, later_calls + 1

@@ -9,7 +9,7 @@ from __future__ import annotations
 import functools
 import heapq
 import re
-from collections import Counter
+from collections import defaultdict
 from typing import Any
 from urllib.parse import quote
 
@@ -84,9 +84,9 @@ def _evidence(phase: str, row: Row, naming: Naming) -> str:
 
 
 def facts_of(table: Table, naming: Naming) -> dict[str, str]:
-    seconds: dict[str, Counter[Any]] = {key: Counter() for key in TOLD}
+    seconds: dict[str, dict[Any, float]] = {key: defaultdict(float) for key in TOLD}
     runs: dict[tuple[str, Frame], dict[Any, int]] = {}  # by mark or span
-    evidence: dict[tuple[str, Frame], Counter[str]] = {}
+    evidence: dict[tuple[str, Frame], dict[str, float]] = {}
     recomputation = 0.0
     for row in table.rows():
         phase, stack, mark = row.phase or naming.phase(row), naming.stack_of(row), naming.mark_of(row)
@@ -98,7 +98,7 @@ def facts_of(table: Table, naming: Naming) -> dict[str, str]:
         site = phase, shown[0]
         seconds["stack"][phase, " ".join(map(frame_text, shown))] += row.seconds
         seconds["site"][site] += row.seconds
-        evidence.setdefault(site, Counter())[_evidence(phase, row, naming)] += row.seconds
+        evidence.setdefault(site, defaultdict(float))[_evidence(phase, row, naming)] += row.seconds
         if not mark:
             runs.setdefault(site, {})[row.span] = row.span.runs
         elif mark.kind == kinds.RECOMPUTATION:
@@ -118,6 +118,7 @@ def facts_of(table: Table, naming: Naming) -> dict[str, str]:
         of_marks = [count for each, count in counts.items() if isinstance(each, kinds.Mark)]
         facts[f"site.{place}"] = (f"{site[0]} {frame_text(site[1])} "
                                   f"{max(of_marks or [sum(counts.values())])} "
-                                  f"{evidence[site].most_common(1)[0][0]}")
-    facts.update((f"module.{place}", f"{time:.3f} {name}") for place, (name, time) in heaviest("module"))
+                                  f"{max(evidence[site], key=evidence[site].__getitem__)}")
+    for place, (name, time) in heaviest("module"):
+        facts[f"module.{place}"] = f"{time:.3f} {name}"
     return {**facts, "recomputation_seconds": f"{recomputation:.3f}"} if recomputation else facts

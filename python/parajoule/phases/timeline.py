@@ -15,7 +15,7 @@ from collections import defaultdict
 from typing import Any, Callable
 
 from . import table as kinds
-from .naming import OTHER, Naming
+from .naming import Naming
 from .spans import PAUSE, PhaseLines
 from .stacks import Sample
 from .table import CALLS, COMPILATION, LOADER, SAVE, STEPS, WAIT, Mark, Row, Span, Stack, Table
@@ -236,8 +236,9 @@ class Timeline:
 
     def _add_up_unwritten(self) -> None:
         """Bounds the start and the end, and a process that trains nothing."""
-        begin, sums = self._cuts[-1], defaultdict(float)
-        for row, earlier, later in zip(self._rows[begin:], self._times[begin:], self._times[begin + 1:]):
+        sums: defaultdict[Row, float] = defaultdict(float)
+        begin, times = self._cuts[-1], self._times[self._cuts[-1]:]
+        for row, earlier, later in zip(self._rows[begin:], times, times[1:]):
             sums[row] += later - earlier
         del self._rows[begin:], self._times[begin + 1:]
         for row, seconds in sums.items():
