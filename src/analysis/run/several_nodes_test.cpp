@@ -141,7 +141,8 @@ TEST_F(SeveralNodes, AFileThatArrivesAfterAMergeIsRead) {
   const path merged = *measure::merge(write({parts[0], parts[1]}), folder_.path());
   const run::Run lacking = load_run(record());
   EXPECT_EQ(lacking.missing_nodes, "1 of 3 nodes");
-  EXPECT_THAT(lacking.whole.totals.measured->partial(), ElementsAre("no readings of 1 of 3 nodes"));
+  EXPECT_THAT(lacking.whole.totals.measured->partial(),
+              ElementsAre(testing::StartsWith("1 of 3 nodes")));
   write({parts[2]});
   EXPECT_THAT(load_run(record()).nodes, SizeIs(3));
   ASSERT_EQ(measure::merge(measure::parts_to_read(record()), folder_.path()), merged);

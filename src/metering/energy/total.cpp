@@ -70,9 +70,7 @@ template <Label label>
 std::vector<std::string> Total<label>::partial() const {
   std::vector<std::string> texts;
   for (const auto& [name, covered, whole] : partial_)
-    texts.push_back(covered > base::Seconds(0) ? fmt::format("{}: {:.2f} s of {:.2f} s", name,
-                                                             covered.count(), whole.count())
-                                               : "no readings of " + name);
+    texts.push_back(fmt::format("{}: {:.2f} s of {:.2f} s", name, covered.count(), whole.count()));
   return texts;
 }
 

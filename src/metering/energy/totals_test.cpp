@@ -173,7 +173,7 @@ TEST(Totals, NameAGpuThatNeverAnswered) {
   }
   for (Row& row : gpus[1].rows) row.reading = Gap{Gap::Cause::failed, "GPU is lost"};
   EXPECT_THAT(account(gpus, from(0, 10)).totals.measured->partial(),
-              ElementsAre("no readings of GPU 1"));
+              ElementsAre("GPU 1: 0.00 s of 10.00 s"));
   Description counter = described("GPU 1", Quantity::energy);
   counter.device_kind = "gpu";
   gpus.push_back(constant(counter, 100));
@@ -202,13 +202,9 @@ TEST(Totals, OfNothingAreNotZero) {
 }
 
 template <class A, class B>
-concept CanBeAdded = requires(A a, B b) {
-  a += b;
-};
+concept CanBeAdded = requires(A a, B b) { a += b; };
 template <class A, class B>
-concept CanBeSummed = requires(A a, B b) {
-  a + b;
-};
+concept CanBeSummed = requires(A a, B b) { a + b; };
 using Measured = Total<Label::measured>;
 using Modelled = Total<Label::modelled>;
 static_assert(CanBeAdded<Measured, Measured>);

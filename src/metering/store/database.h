@@ -50,8 +50,10 @@ class Statement {
   void bind(int place, const std::string& value) { bind(place, std::string_view(value)); }
   void bind(int place, base::Seconds value) { bind(place, value.count()); }
   template <class Word>
-  requires std::is_enum_v<Word>
-  void bind(int place, Word value) { bind(place, text_of(value)); }
+    requires std::is_enum_v<Word>
+  void bind(int place, Word value) {
+    bind(place, text_of(value));
+  }
   template <class Value>
   void bind(int place, const std::optional<Value>& value) {
     if (value) return bind(place, *value);
@@ -72,7 +74,7 @@ class Statement {
   void read(int column, std::string& value) const;
   void read(int column, base::Seconds& value) const;
   template <class Word>
-  requires std::is_enum_v<Word>
+    requires std::is_enum_v<Word>
   void read(int column, Word& value) const {
     std::string text;
     read(column, text);

@@ -1,6 +1,7 @@
 #include "metering/store/upgrade.h"
 
 #include <algorithm>
+#include <cstring>
 #include <map>
 #include <set>
 #include <string>
@@ -87,6 +88,28 @@ void add_implied_settings(const Run& run, const std::vector<Source>& stored_sour
   for (const Setting& setting : source_settings(sources)) imply(setting.key, setting.value);
 }
 
+/// A stack between the steps showed only by its names that it logs, and so gets advice.
+void add_evidence_of_logging(std::vector<Setting>& settings) {
+  constexpr std::string_view stack = ".seen.stack.";
+  constexpr std::string_view signs[] = {":log_",   "_log ",    ":plot",
+                                        ":print",  ":report",  "tensorboard",
+                                        " wandb/", " mlflow/", " matplotlib/"};
+  std::vector<Setting> sites;
+  for (const Setting& setting : settings) {
+    const std::size_t place = setting.key.find(stack);
+    const std::size_t phase = setting.value.find(" other ");
+    if (place == std::string::npos || phase == std::string::npos) continue;
+    const std::string frames = setting.value.substr(phase + std::strlen(" other ")) + ' ';
+    const std::size_t callee = frames.find(' ');
+    const auto has_sign = [&](auto sign) { return frames.find(sign, callee) != std::string::npos; };
+    if (std::ranges::any_of(signs, has_sign) && !has_sign(":log_prob") && !has_sign(":log_softmax"))
+      sites.push_back({std::string(setting.key).replace(place, stack.size(), ".seen.site."),
+                       fmt::format("other {} 0 monitors", frames.substr(0, callee)),
+                       std::string(implied_origin)});
+  }
+  settings.insert(settings.end(), sites.begin(), sites.end());
+}
+
 class RecordOfVersion1 : public RecordContents {
  public:
   explicit RecordOfVersion1(std::unique_ptr<FileContents> file)
@@ -103,6 +126,7 @@ class RecordOfVersion1 : public RecordContents {
     mask_secrets(settings);
     std::ranges::for_each(settings, complete_saving);
     add_implied_settings(run_, sources, settings);
+    add_evidence_of_logging(settings);
     return *tables_;
   }
 
