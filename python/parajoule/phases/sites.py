@@ -100,7 +100,7 @@ def facts_of(table: Table, naming: Naming) -> dict[str, str]:
         seconds["site"][site] += row.seconds
         evidence.setdefault(site, defaultdict(float))[_evidence(phase, row, naming)] += row.seconds
         if not mark:
-            runs.setdefault(site, {})[row.span] = row.span.runs
+            runs.setdefault(site, {})[row.span] = row.span.runs * bool(stack or row.span.follows_loader)
         elif mark.kind == kinds.RECOMPUTATION:
             recomputation += row.seconds
         else:

@@ -62,7 +62,9 @@ std::vector<CallSite> call_sites(const std::vector<SampledStack>& stacks,
   for (const auto& [activity, frames, cost, runs_per_step, evidence] : stacks) {
     if (!is_wanted(activity)) continue;
     const std::string callee = frames.size() > 1 ? frames[1].function : "";
-    const auto [place, is_new] = places.try_emplace({activity, frames[0], callee}, sites.size());
+    // A loader's line is one site, whichever of its functions was running.
+    const auto [place, is_new] = places.try_emplace(
+        {activity, frames[0], activity == Activity::data_wait ? "" : callee}, sites.size());
     if (is_new)
       sites.push_back({activity,
                        frames[0],
