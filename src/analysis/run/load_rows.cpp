@@ -1,6 +1,7 @@
 // A record's steps and phases by process: its own rows, or those that its overview stands for.
 
 #include <algorithm>
+#include <cmath>
 
 #include "analysis/run/loading.h"
 #include "metering/measure/series.h"
