@@ -83,6 +83,7 @@ RANKS = BEGIN + """
 import sys
 import torch.distributed as dist
 import torch.multiprocessing
+def validate(): time.sleep(0.5)
 def body(rank):
     dist.init_process_group("gloo", init_method="file://" + sys.argv[1], rank=rank, world_size=2)
     model = torch.nn.parallel.DistributedDataParallel(model_of(512))
@@ -94,10 +95,7 @@ def body(rank):
         optimizer.zero_grad()
         torch.nn.functional.cross_entropy(model(x), y).backward()
         optimizer.step()
-        if rank == 0 and step == 9:
-            model.eval()
-            time.sleep(0.5)
-            model.train()
+        if rank == 0 and step == 9: validate()
 torch.multiprocessing.start_processes(body, nprocs=2, start_method="fork")
 """
 

@@ -143,7 +143,8 @@ TEST(ProgramOutputs, NameALineAlikeAndKeepItsNamesText) {
   const store::TemporaryFolder folder;
   const run::MadeUpProgram program{
       .step = {{"forward", 0.1}, {"", 0.2}, {"backward", 0.1}},
-      .facts = {{"stack.0", "19 other <b>%1B%FF.py:88:<module> u.py:3:plot_a&b"}}};
+      .facts = {{"stack.0", "19 other <b>%1B%FF.py:88:<module> u.py:3:plot_a&b"},
+                {"site.0", "other <b>%1B%FF.py:88:<module> 100 monitors"}}};
   const Outputs said(store::Reader(program.write(folder.path())));
   for (const std::string& text : {said.ending, said.details}) {
     EXPECT_THAT(text, HasSubstr("time at <b>\uFFFD\uFFFD.py:88 plot_a&b: 4"));
@@ -156,13 +157,13 @@ TEST(ProgramOutputs, NameALineAlikeAndKeepItsNamesText) {
   EXPECT_NEAR(said.fields["training"]["stacks"][0]["cost"]["measured_joules"], 1900, 1);
 }
 
-TEST(ProgramOutputs, TheFlameGraphHasOfTheForwardPassOnlyItsLines) {
+TEST(ProgramOutputs, TheFlameGraphGivesEachPhaseItsWholeCost) {
   const store::TemporaryFolder folder;
   const run::MadeUpProgram program{
       .step = {{"forward", 0.6}, {"", 0.15}, {"backward", 0.25}},
       .facts = {{"stack.0", "15 other t.py:9:main"}, {"stack.1", "5 forward t.py:4:main"}}};
   EXPECT_THAT(Outputs(store::Reader(program.write(folder.path()))).drawings,
-              HasSubstr("width='25.00%' height='19' overflow='hidden'><title>forward, outside"));
+              HasSubstr("width='80.00%' height='19' overflow='hidden'><title>forward: "));
 }
 
 TEST(ProgramOutputs, TheSummaryHasAtMostThreeFindings) {
