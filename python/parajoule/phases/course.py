@@ -335,7 +335,8 @@ class Course:
         """The calls so far have led to gradients."""
         if self._undecided:
             self._train_undecided()
-        calls = self._calls if len(self._calls) < 2 else calls_of_pass(self._calls)
+        is_plain = len(self._calls) == 1 and self._calls[0].mark.is_trained
+        calls = self._calls if is_plain else calls_of_pass(self._calls)
         self._has_inputs = self._has_inputs or bool(calls or self._passes)
         if self.trained and not self._has_inputs:
             self.steps.warn(NO_MODEL)

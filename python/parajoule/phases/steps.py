@@ -114,7 +114,10 @@ def calls_of_pass(calls: list[Input]) -> list[Input]:
     """Returns what `Step.passes` keeps of the calls before a backward pass. Those that got no
     gradient are left out, apart from one that has made the batch, as a GAN's generator does."""
     trained = [each for each in calls if each.mark.is_trained] or [
-        each for each in calls if each.mark.is_differentiated] or calls
+        each for each in calls if each.mark.is_differentiated] or [
+        each for each in calls if each.mark.kind == CALL]  # The training's own may be compiled.
+    if not trained:
+        return []
     place = calls.index(trained[0])
     before = calls[place - 1]
     if place and before.rows == trained[0].rows and before.model != trained[0].model:
