@@ -96,6 +96,9 @@ def outlive_their_folder(bench, tasks):
         if steps < 3:
             shutil.rmtree(folder.rename(folder.with_suffix(".deleted")))
             wait_for("the new folder", (regions / "restored").exists)
+            # A start removes the folders that seem abandoned.
+            bench.run(["true"], ["--records", str(bench.folder / "other")])
+            assert (regions / "restored").exists()
     texts = [task.communicate(b"\n")[1] for task in tasks]
     assert all(task.returncode == 9 for task in tasks) and not folder.exists(), texts
     assert tables(b"".join(texts)) == tables(texts[-1]) == 1, texts

@@ -41,6 +41,14 @@ bool make_own_folder(const path& folder) {
   return mkdir(folder.c_str(), 0700) == 0 || is_own(folder);
 }
 
+/// The next `measure` on this node would remove a folder of tasks that nobody has locked.
+base::Descriptor restore_parent(const path& parent) {
+  if (!make_own_folder(parent)) return base::Descriptor();
+  base::Descriptor lock(open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (lock >= 0 && flock(lock, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK) lock.close();
+  return lock;
+}
+
 }  // namespace
 
 Intake::Intake(Options options)
@@ -86,7 +94,8 @@ void Intake::restore_folder() {
       fmt::format("a process may be missing, because '{}' was emptied during the job; systemd does "
                   "that at a logout, unless RemoveIPC=no",
                   folder.string()));
-  if ((owns_parent_ && !make_own_folder(folder.parent_path())) || !make_own_folder(folder)) return;
+  if (owns_parent_) parent_lock_ = restore_parent(folder.parent_path());
+  if ((owns_parent_ && parent_lock_ < 0) || !make_own_folder(folder)) return;
   if (base::Descriptor lock = store::lock_folder(folder); lock >= 0) folder_lock_ = std::move(lock);
   offer_freeing();
   try {

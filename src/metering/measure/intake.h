@@ -67,7 +67,7 @@ class Intake {
   std::set<std::filesystem::path> python_hooks_;
   bool owns_parent_;  ///< of the folder, which may then be deleted too
   bool needs_restoring_ = false;
-  base::Descriptor folder_lock_;  ///< once it is restored
+  base::Descriptor folder_lock_, parent_lock_;  ///< once they are restored
   std::set<int> processes_;
   int next_process_;
   /// The ranks whose files are still read, and those that may belong to the same attempt.
