@@ -91,7 +91,7 @@ class DeviceTest(TestCase):
         self.enterContext(unittest.mock.patch.object(device, "monotonic", lambda: self.loop.now))
 
     def mark(self, call: Any, about: Any = None) -> None:
-        self.marks.append((self.loop.now, 0, call, about, self.device.event()))
+        self.marks.append(((self.loop.now, self.device.event()), 0, call, about))
         self.loop.passes(0.001)
 
     def hand_on(self, last: bool) -> None:
@@ -139,7 +139,7 @@ class DeviceTest(TestCase):
     def test_a_wait_of_the_gpu_takes_the_program_no_time(self) -> None:
         self.step(Pass(), 0)
         mark = self.loop.place(kinds.WAIT, "main:20")
-        self.marks.append((self.loop.now, 0, Course.enter, (kinds.WAIT, mark), self.device.event()))
+        self.marks.append(((self.loop.now, self.device.event()), 0, Course.enter, (kinds.WAIT, mark)))
         self.gpu.launch(3)
         self.mark(Course.leave, kinds.WAIT)
         self.loop.passes(100)

@@ -61,15 +61,14 @@ def _free_host_memory() -> int:
 class Conditions:
     def __init__(self, torch: Any) -> None:
         self.gpu: int | None = None  # of the loss
-        self.passes = 0  # backward
+        self.passes = self.anomaly_passes = 0  # backward
         self.updates = 0
         self._torch = torch
         self._detects_anomalies = torch.is_anomaly_enabled
         self._replicated = torch.nn.parallel.DistributedDataParallel
         self._facts: dict[str, Any] = {}
-        self._optimizers: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()
+        self._optimizers: dict[int, weakref.ref[Any]] = {}
         self._weight: int | None = None  # the id of the newest optimizer's first one
-        self._anomaly_passes = 0
         self._called: set[int] = set()  # models of DDP that will sum the next pass's gradients
         self._summed: set[int] = set()  # those that have done so since the last update
         self._sums = self._needless_sums = 0
@@ -105,7 +104,7 @@ class Conditions:
 
     def backward(self) -> None:
         self.passes += 1
-        self._anomaly_passes += self._detects_anomalies()
+        self.anomaly_passes += self._detects_anomalies()
         if self._called:
             self._sums += len(self._called)
             self._needless_sums += len(self._called & self._summed)
@@ -114,9 +113,11 @@ class Conditions:
 
     def begins_training(self, optimizer: Any) -> bool:
         """Whether the optimizer is new, has other weights, and all before it are gone."""
-        if id(optimizer) in self._optimizers:
+        known = self._optimizers.get(id(optimizer))
+        if known and known() is optimizer:
             return False
-        self._optimizers[id(optimizer)] = optimizer
+        self._optimizers = {key: each for key, each in self._optimizers.items() if each() is not None}
+        self._optimizers[id(optimizer)] = weakref.ref(optimizer)
         before = self._weight
         with tolerated:  # A wrapper may have no groups.
             weight = optimizer.param_groups[0]["params"][0]
@@ -135,8 +136,8 @@ class Conditions:
 
     def facts(self) -> dict[str, Any]:
         facts = {**self._facts, "passes": self.passes}
-        if self._anomaly_passes:
-            facts["anomaly_passes"] = self._anomaly_passes
+        if self.anomaly_passes:
+            facts["anomaly_passes"] = self.anomaly_passes
         if self._sums:
             facts["needless_all_reduces"] = f"{self._needless_sums / self._sums:.3f}"
         return facts

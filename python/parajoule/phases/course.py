@@ -257,7 +257,7 @@ class Course:
         if self._updating or not self.trained:
             return
         searched, step = self._searched, self._ended(at)
-        if self._updates.include_alone(step):
+        if self._updates.alone is not None and self._updates.include_alone(step):
             self.table.restart_steps()
         by_hand = self.in_microbatches and self.steps.stage is None
         if by_hand and 0 < len(self._microbatches) <= len(step.passes):
@@ -303,6 +303,7 @@ class Course:
 
     def catch_up(self, now: float) -> None:
         """Writes what is finished, unless the steps have done so lately."""
+        self.timeline.trim()
         if len(self._inputs) > MOST_KEPT:
             self._inputs[1:] = summed(self._inputs[1:])
         step = self._updates.unwritten()

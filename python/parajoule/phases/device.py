@@ -100,14 +100,15 @@ class Device:
     def moments(self, marks: list[Any], last: bool,
                 elapsed: Callable[[Any, Any], float | None] | None = None,
                 ) -> tuple[list[Any], list[Any]]:
-        """Of marks with the program's time first and their event last: those that the GPU has
-        passed, with its time and without the event, and the others. `last`: there will be no
-        more, so the others are passed too, at the program's time. `elapsed` replaces PyTorch's
-        functions in a thread that does not train."""
+        """Of marks that begin with the program's time, or a pair of that and an event: those that
+        the GPU has passed, with its time, and the others. `last`: there will be no more, so the
+        others are passed too, at the program's time. `elapsed` replaces PyTorch's functions in a
+        thread that does not train."""
         passed: list[Any] = []
         if elapsed is None:
             elapsed = unreadable if self._cuda.is_current_stream_capturing() else _elapsed
-        for at, thread, call, about, event in marks:
+        for moment, thread, call, about in marks:
+            at, event = moment if type(moment) is tuple else (moment, None)
             if event is not None:
                 milliseconds = elapsed(self._last, event)
                 if milliseconds is None:
@@ -118,7 +119,8 @@ class Device:
             passed.append((self._passed, thread, call, about))
         left = marks[len(passed):]
         if last:
-            passed += [(max(self._passed, at), *what) for at, *what, _ in left]
+            passed += [(max(self._passed, at[0] if type(at) is tuple else at), *what)
+                       for at, *what in left]
             left = []
         return passed, left
 

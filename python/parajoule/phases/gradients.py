@@ -33,7 +33,8 @@ class Gradients:
                 self._calls = [*self._calls[-FIRST_RUNS:], mark]
             return
         begin, self._last = self._last, self._counter()
-        if mark is None or begin >= self._last or (mark.is_trained if is_call else mark.follows_graph):
+        if mark is None or begin >= self._last or (
+                mark.is_trained if is_call else mark.follows_graph):
             return
         runs = self._runs[mark, is_call] = self._runs.get((mark, is_call), 0) + 1
         if runs <= FIRST_RUNS or runs & (runs - 1) == 0:

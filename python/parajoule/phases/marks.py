@@ -158,13 +158,13 @@ def _attach_models(torch: Any, models: Models) -> None:
 
 def _attach_loader(torch: Any, recorder: Recorder, models: Models) -> None:
     from torch.utils.data import dataloader
-    iterator, add = dataloader._BaseDataLoaderIter, recorder.add
+    iterator = dataloader._BaseDataLoaderIter
     begin, inner = dataloader.DataLoader.__iter__, iterator.__next__
 
     def take(way: Pass) -> None:
         mark = recorder.stacks.mark(kinds.LOADER, 4)
         recorder.gradients.cut()
-        add((monotonic(), get_ident(), Course.take, (way, mark)))
+        recorder.add((monotonic(), get_ident(), Course.take, (way, mark)))
 
     def note_batch(batch: Any) -> None:
         if recorder.has_peers():
@@ -188,7 +188,7 @@ def _attach_loader(torch: Any, recorder: Recorder, models: Models) -> None:
             getattr(found, "__dict__", {})["_parajoule_pass"] = way
             return found
         finally:
-            add((monotonic(), get_ident(), Course.opened, None))
+            recorder.add((monotonic(), get_ident(), Course.opened, None))
 
     @functools.wraps(inner)
     def __next__(self: Any) -> Any:
@@ -209,7 +209,7 @@ def _attach_loader(torch: Any, recorder: Recorder, models: Models) -> None:
             return batch
         finally:
             now = monotonic()
-            add((now, get_ident(), Course.taken, samples))
+            recorder.add((now, get_ident(), Course.taken, samples))
             if now > recorder.due:
                 recorder.hand_on()
 
@@ -259,7 +259,7 @@ def _attach_sizes(iterator: Any, recorder: Recorder) -> None:
 
 def _attach_engine(torch: Any, recorder: Recorder, models: Models) -> None:
     """Every pass ends up at autograd's engine, which Megatron-LM calls directly."""
-    add, inner = recorder.add, torch._C._ImperativeEngine.run_backward
+    inner = torch._C._ImperativeEngine.run_backward
 
     def begin_pass(roots: Any, accumulates: bool) -> tuple[int, Any] | None:
         """Returns the thread of its marks, and a hook to remove."""
@@ -279,7 +279,8 @@ def _attach_engine(torch: Any, recorder: Recorder, models: Models) -> None:
                 models.look_inside()
             recorder.gradients.walk(mark, roots)
         recorder.differentiated |= not accumulates
-        add((monotonic(), thread, Course.backward if accumulates else Course.differentiate, mark))
+        begin = Course.backward if accumulates else Course.differentiate
+        recorder.add((monotonic(), thread, begin, mark))
         recorder.begin_backward()
         return thread, recorder.hook(roots[0]) if accumulates and recorder.peers else None
 
@@ -296,21 +297,20 @@ def _attach_engine(torch: Any, recorder: Recorder, models: Models) -> None:
                 recorder.sharing.depth -= 1
                 if begun[1] is not None:
                     begun[1].remove()
-                add((monotonic(), begun[0], Course.passed if accumulates else Course.leave,
-                     kinds.GRADIENT))
+                recorder.add((monotonic(), begun[0], Course.passed if accumulates else Course.leave,
+                              kinds.GRADIENT))
                 if not accumulates:
                     recorder.trim()
 
     torch.autograd.Variable._execution_engine = Engine()
 
 
-def _begin_update(kind: str) -> None:
-    recorder = _there()[0]
+def _begin_update(recorder: Recorder, kind: str, _optimizer: Any) -> None:
     recorder.add((monotonic(), get_ident(), Course.update, recorder.stacks.mark(kind, 5)))
 
 
-def _end_update(optimizer: Any) -> None:
-    recorder, now = _there()[0], monotonic()
+def _end_update(recorder: Recorder, optimizer: Any) -> None:
+    now = monotonic()
     recorder.gradients.cut()
     recorder.add((now, get_ident(), Course.updated, id(optimizer)))
     if now > recorder.due:
@@ -322,11 +322,11 @@ def _attach_scaler(scaler: Any, recorder: Recorder) -> None:
     inner = scaler.step
 
     def step(self: Any, optimizer: Any, *arguments: Any, **named: Any) -> Any:
-        recorder.safely(lambda: _begin_update(kinds.UPDATE))
+        recorder.safely(_begin_update, recorder, kinds.UPDATE, optimizer)
         try:
             return inner(self, optimizer, *arguments, **named)
         finally:
-            recorder.safely(_end_update, optimizer)
+            recorder.safely(_end_update, recorder, optimizer)
 
     scaler.step = _outside_graphs(step, inner)
 
@@ -336,17 +336,17 @@ def _attach_optimizers(torch: Any, recorder: Recorder) -> None:
     Its global hooks would not do: the compiler traces them even where it cannot trace the step."""
     base = torch.optim.Optimizer
     name = "_patch_step_function" if hasattr(base, "_patch_step_function") else "_hook_for_profile"
-    patch = getattr(base, name)
+    patch, before = getattr(base, name), functools.partial(_begin_update, recorder, kinds.UPDATE)
 
     def after(optimizer: Any) -> None:
         if recorder.differentiated and not recorder.trains:
             recorder.begin_training()
         recorder.updated(optimizer)
-        _end_update(optimizer)
+        _end_update(recorder, optimizer)
 
     def mark_steps(kind: Any) -> None:
         if not isinstance(getattr(kind.step, "parajoule", None), _Between):
-            kind.step = _between(lambda _: _begin_update(kinds.UPDATE), kind.step, after)
+            kind.step = _between(before, kind.step, after)
 
     def mark_and_patch(self: Any) -> None:
         recorder.safely(mark_steps, type(self))
@@ -382,7 +382,7 @@ def _attach_frames(frames: Any) -> None:
 def _attach_pipeline(module: Any) -> None:
     """A stage runs its passes in the order of a schedule, and some by autograd.grad."""
     (recorder, models), stage = _there(), module._PipelineStageBase
-    inner, add = stage.forward_one_chunk, recorder.add
+    inner = stage.forward_one_chunk
 
     def kind_of(self: Any) -> str:
         return kinds.CALL if self.has_backward else kinds.CALL_WITHOUT_GRADIENTS
@@ -393,9 +393,10 @@ def _attach_pipeline(module: Any) -> None:
         if self.has_backward:
             given = models.input_of(self.submod, args or (), kwargs or {})[0]
             given.mark, mark.is_trained = mark, True
-            add((monotonic(), get_ident(), Course.microbatch, (self.stage_index, fwd_chunk_id, given)))
+            about = self.stage_index, fwd_chunk_id, given
+            recorder.add((monotonic(), get_ident(), Course.microbatch, about))
         else:
-            add((monotonic(), get_ident(), Course.infer, mark))
+            recorder.add((monotonic(), get_ident(), Course.infer, mark))
 
     @functools.wraps(inner)
     def forward_one_chunk(self: Any, *arguments: Any, **named: Any) -> Any:
@@ -403,17 +404,18 @@ def _attach_pipeline(module: Any) -> None:
         try:
             return inner(self, *arguments, **named)
         finally:
-            add((monotonic(), get_ident(), Course.leave, kind_of(self)))
+            recorder.add((monotonic(), get_ident(), Course.leave, kind_of(self)))
 
     def before(self: Any) -> None:
         if self.has_backward:
             if not recorder.trains:
                 recorder.begin_training()
-            add((monotonic(), get_ident(), Course.backward, recorder.stacks.mark(kinds.BACKWARD)))
+            mark = recorder.stacks.mark(kinds.BACKWARD)
+            recorder.add((monotonic(), get_ident(), Course.backward, mark))
 
     def after(self: Any) -> None:
         if self.has_backward:
-            add((monotonic(), get_ident(), Course.passed, None))
+            recorder.add((monotonic(), get_ident(), Course.passed, None))
 
     stage.forward_one_chunk = forward_one_chunk
     for name in ("backward_one_chunk", "backward_weight_one_chunk"):
@@ -428,9 +430,10 @@ def _attach_method(module: Any) -> None:
     def before(method: Any) -> None:
         recorder.facts["library"] = "parajoule"
         recorder.facts["period"] = method._training.traits.period
-        _begin_update(kinds.EXCHANGE if recorder.has_peers() else kinds.UPDATE)
+        _begin_update(recorder, kinds.EXCHANGE if recorder.has_peers() else kinds.UPDATE, method)
 
-    module.Method.step = _between(before, module.Method.step, _end_update)
+    module.Method.step = _between(before, module.Method.step,
+                                  functools.partial(_end_update, recorder))
 
 
 ATTACH: dict[str, Callable[[ModuleType], None]] = {

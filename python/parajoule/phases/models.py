@@ -46,7 +46,7 @@ class _Module:
     """What is known of a module that the program calls."""
 
     __slots__ = ("axis", "calls", "has_weights", "reference", "texts", "undecided", "uses",
-                 "weights")
+                 "usual", "weights")
 
     def __init__(self, reference: Any, has_weights: bool, sequence_first: bool) -> None:
         self.reference = reference
@@ -58,11 +58,13 @@ class _Module:
         # The places of the texts among a batch's candidates, by the names of those.
         self.texts: dict[tuple[str, ...], list[int]] = {}
         self.uses: Uses | None = None  # of its layers, in its first call
+        # The last input and its shape, if that call had nothing else to show.
+        self.usual: tuple[Input, tuple[int, ...]] | None = None
 
 
 class Models:
     def __init__(self, torch: Any, recorder: Recorder) -> None:
-        self.inside: set[int] = set()  # threads that are within a model
+        self.inside = recorder.inside
         self.observers: list[Any] = []  # of the layers that a model calls
         self._call = Mark(kinds.CALL, ()), _Module(None, False, False)  # the last one with a mark
         self._is_timed = False  # The layers of this call get marks.
@@ -159,8 +161,29 @@ class Models:
             return [self._end_inference]
         if recorder.follows:
             recorder.follow(None if recorder.trains else self._weight(module))
+        if known.usual and not returns.searches and self._is_usual(module, known, mark, arguments):
+            self._add_call(now, module, known.usual[0])
+            return [self._end_call]
+        return self._examine_call(now, module, (mark, known), (arguments, named))
+
+    def _is_usual(self, module: Any, known: _Module, mark: Mark, arguments: Any) -> bool:
+        tensor = arguments[0] if arguments else None
+        return bool(known.usual and known.usual[0].mark is mark and self._encoded is None
+                    and type(tensor) is self._torch.Tensor and not tensor.is_nested
+                    and tensor.shape == known.usual[1] and not known.weights.are_frozen(module))
+
+    def _add_call(self, now: float, module: Any, given: Input) -> None:
+        self._recorder.add((now, get_ident(), Course.call, given))
+        if self._recorder.peers:
+            self._recorder.conditions.call(module)
+
+    def _examine_call(self, now: float, module: Any, called: tuple[Mark, _Module],
+                      inputs: tuple[Any, Any]) -> list[_After] | None:
+        """Gradients are enabled. `inputs` are the arguments, and the named ones."""
+        (mark, known), (arguments, named) = called, inputs
+        thread, recorder, returns = get_ident(), self._recorder, self._recorder.returns
         given, batch = self.input_of(module, arguments, named)
-        given.mark, tensor = mark, batch.first.tensor
+        given.mark, tensor, known.usual = mark, batch.first.tensor, None
         if type(tensor) is self._torch.Tensor and tensor.is_meta:  # a dry run
             return None
         if thread == recorder.thread and (returns.searches if mark.is_trained
@@ -169,12 +192,10 @@ class Models:
         if recorder.sharing.active:
             self._gather_evidence(module, known, given, tensor)
         masked = functools.partial(_masked_texts, module, batch, arguments, named)
-        if known.weights.are_frozen(module) and not self._needs_gradients((arguments, named)):
+        if known.weights.are_frozen(module) and not self._needs_gradients(inputs):
             recorder.add((now, thread, Course.infer, mark))
             return [self._end_inference, functools.partial(self._end_frozen, known, given, masked)]
-        recorder.add((now, thread, Course.call, given))
-        if recorder.peers:
-            recorder.conditions.call(module)
+        self._add_call(now, module, given)
         afterwards = [self._end_call, *self._count_tokens(known, given, batch, masked)]
         if known.calls > 2 and (known.calls - 1) & (known.calls - 2) == 0:  # calls 3, 5, 9, 17 ...
             self._is_timed = True
@@ -190,6 +211,9 @@ class Models:
                 self.inside.discard(thread)
                 self._watch(module, arguments or named, thread)
             afterwards.append(functools.partial(self._count_along_axis, known, given, batch.shape))
+        elif mark.is_trained and not (recorder.sharing.active or batch.may_be_text or given.tokens):
+            is_first = bool(arguments) and arguments[0] is tensor and given.rows > 0
+            known.usual = (given, batch.shape) if is_first else None
         return afterwards
 
     def _gather_evidence(self, module: Any, known: _Module, given: Input, tensor: Any) -> None:
@@ -208,9 +232,10 @@ class Models:
         mark, known = self._call
         mark.is_trained, known.has_weights = True, False
 
-    def _end_call(self, result: Any) -> None:
-        self._recorder.gradients.cut(self._call[0], True)
-        self._end_inference(result)
+    def _end_call(self, _result: Any) -> None:
+        mark, recorder = self._call[0], self._recorder
+        recorder.gradients.cut(mark, True)
+        recorder.add((monotonic(), get_ident(), Course.leave, mark.kind))
 
     def _end_inference(self, _result: Any) -> None:
         self._recorder.add((monotonic(), get_ident(), Course.leave, self._call[0].kind))
@@ -232,6 +257,8 @@ class Models:
         known.calls += 1
         if known.calls & (known.calls - 1) == 0 and known.has_weights:
             self._recorder.gpus.add_model(module)
+        elif (known.calls - 1) & (known.calls - 2) == 0:  # Its layers are timed.
+            known.usual = None
         return known
 
     def input_of(self, module: Any, arguments: Any, named: Any) -> tuple[Input, Batch]:

@@ -71,7 +71,7 @@ class Naming:
             if mark.kind in CALLS and mark not in self._training}
         if table.has_environments and INFERENCE not in self._purposes.values():  # It must act.
             for mark in filter(None, self._purposes):
-                if self.feeds(self.site(mark.stack)) or not self._is_named(mark.stack):
+                if self._feeds(self.site(mark.stack)) or not self._is_named(mark.stack):
                     self._purposes[mark] = INFERENCE
 
     def _find_path(self) -> None:
@@ -191,7 +191,7 @@ class Naming:
         return self._reads_other_batches(site) or any(
             map(self._is_named, [stack, *(mark.stack for mark in site.marks)]))
 
-    def feeds(self, site: Site) -> bool:
+    def _feeds(self, site: Site) -> bool:
         """Whether the inputs of its calls return in training, and are not just its data set."""
         return any(mark.returned >= max(3, LEAST_RETURNED * mark.inputs) and not mark.repeats
                    for mark in site.marks) and not any(
@@ -242,13 +242,13 @@ class Naming:
 
     def _purpose_of_call(self, mark: Mark) -> str:
         site = self.site(mark.stack)
-        if self._is_named(mark.stack[:site.depth + 2]) or not self.feeds(site) and (
+        if self._is_named(mark.stack[:site.depth + 2]) or not self._feeds(site) and (
                 self._is_named(mark.stack) or self._reads_other_batches(site)):
             return EVALUATION  # rule 5
         if mark.kind == kinds.CALL_IN_EVAL_MODE and site.is_last and any(
                 each.repeats for each in site.marks):
             return EVALUATION  # rule 6
-        if self.feeds(site) or self._is_usual(mark.steps) or mark.last_step == 0:
+        if self._feeds(site) or self._is_usual(mark.steps) or mark.last_step == 0:
             return INFERENCE  # rule 7
         return EVALUATION  # rule 8
 

@@ -29,8 +29,7 @@ from .stacks import NO_SAMPLES, Sample, Stacks, can_sample
 from .table import Frame
 from .ticker import PERIOD, Ticker
 
-FIELDS = 4  # of a mark: the moment, the thread, a function of `Course`, and what it is about; where
-# there may be a GPU, also its event
+FIELDS = 4  # of a mark: the moment, the thread, a function of `Course`, and what it is about
 MODELS = 16  # that are examined, if a program trains one after another
 MOST_MARKS = 20_000  # that wait; beyond it, they get the program's time instead of the GPU's
 MOST_FOREIGN = 4096  # marks of other threads that are kept, because one of those may train next
@@ -50,12 +49,17 @@ def _this_thread() -> threading.Thread | None:
     return next((each for each in threading.enumerate() if each.ident == get_ident()), None)
 
 
+class _OwnThread(threading.local):
+    has_trained = False
+
+
 class Recorder:
     """One for each process; one that is forked begins anew.
 
     `add` takes the four fields of a mark, which wait in a flat list. A training step leaves the
     processor's caches full of other things, so work on the marks of many steps at once takes half
     the time, and each tuple in the list would bring Python's next garbage collection nearer.
+    On a GPU, `add` becomes another function, which pairs the moment with an event.
 
     The file begins with
 
@@ -69,10 +73,7 @@ class Recorder:
     def __init__(self, torch: Any, folder: str, import_seconds: float = 0.0) -> None:
         self._torch, self._cuda, self._folder = torch, torch.cuda, folder
         self._marks: list[Any] = []
-        self._has_devices = bool(torch.version.cuda or torch.version.hip)
-        self.add: Callable[[Any], None] = (
-            self._add_with_event if self._has_devices else self._marks.extend)
-        self._device: Device | None = None  # the model's GPU
+        self.inside: set[int] = set()  # threads that are within a model
         self._task = getattr(torch._C, "_current_graph_task_id", lambda: -1)
         self.guard = Guard(self._give_up)
         self.safely = self.guard.call
@@ -114,7 +115,10 @@ class Recorder:
         self._lock = Lock()
         self.thread = get_ident()  # the one that trains
         self._trainer: threading.Thread | None = None  # A later one may get its identifier.
+        self._own = _OwnThread()
         self._foreign: deque[Any] = deque(maxlen=MOST_FOREIGN)
+        self._device: Device | None = None  # the model's GPU
+        self.add: Callable[[Any], None] = self._marks.extend
         self._marks.clear()
         now = monotonic()
         self.due = now + TOGETHER
@@ -131,14 +135,12 @@ class Recorder:
             self._output.close()
         # CUDA does not work after a fork, and destroying an event would abort the process.
         ctypes.pythonapi.Py_IncRef(ctypes.py_object((self._device, self.sharing, self.returns)))
-        self._device = None
         self._begin()
 
     def begin_again(self) -> None:
         """The process goes on after `finish`, because its exec has failed."""
         if self._output is not None:
             self._output.close()
-        self._device = None
         self._begin()
 
     def follow(self, tensor: Any) -> None:
@@ -150,8 +152,7 @@ class Recorder:
             self._device.follow()
 
     def _adopt(self, tensor: Any) -> None:
-        on_gpu = self._has_devices and getattr(tensor, "is_cuda", False)
-        moved = on_gpu and self._cuda.is_initialized() and (
+        moved = getattr(tensor, "is_cuda", False) and self._cuda.is_initialized() and (
             self._device is None or self._device.index != tensor.device.index)
         if moved or get_ident() != self.thread:
             with self._lock:
@@ -160,7 +161,7 @@ class Recorder:
                     self._change_thread()
                 if moved:
                     self._device = Device(self._cuda, tensor.device.index)
-                    self.conditions.gpu = tensor.device.index
+                    self.conditions.gpu, self.add = tensor.device.index, self._add_with_event
 
     def _change_thread(self) -> None:
         """What this thread has done since the last backward pass, such as taking its first batches,
@@ -214,10 +215,12 @@ class Recorder:
 
     def count_backward(self) -> None:
         """A backward pass begins that is within no other one."""
-        if not self.succeeds() and get_ident() != self.thread:
+        if (self._own.has_trained and get_ident() == self.thread or self.succeeds()
+                or get_ident() == self.thread):
+            self._own.has_trained = True
+            self.conditions.backward()
+        else:
             self.add((monotonic(), ANY_THREAD, Course.train_elsewhere, None))
-            return
-        self.conditions.backward()
 
     def enter(self, kind: str) -> None:
         self.add((monotonic(), self.marking_thread(), Course.enter, (kind, self.stacks.mark(kind))))
@@ -232,15 +235,17 @@ class Recorder:
 
     def updated(self, optimizer: Any) -> None:
         """An optimizer has taken its step, so FSDP has no gathered weights in the model."""
-        self.sharing.updated()
+        if self.sharing.active:
+            self.sharing.updated()
         if get_ident() == self.thread:
             before, self._updated = self._updated, monotonic()
             if self.conditions.begins_training(optimizer) and self._updated - before > SET_UP:
                 self._course.steps.warn(TRAININGS)
             self.conditions.updated()
-        if self.models and self.models not in self._described and len(self._described) < MODELS:
-            self._describe()
-        self.models = {}
+        if self.models:
+            if self.models not in self._described and len(self._described) < MODELS:
+                self._describe()
+            self.models = {}
 
     def _layers(self) -> list[tuple[Any, flops.Uses]]:
         found: dict[int, Any] = {}
@@ -303,10 +308,10 @@ class Recorder:
         return compiler is not None
 
     def _add_with_event(self, mark: Any) -> None:
-        event = None
-        if self._device is not None and self._works and mark[1] in (self.thread, ANY_THREAD):
-            event = self.safely(self._device.event)
-        self._marks.extend(mark + (event,))
+        at, thread, call, about = mark
+        if self._device is not None and self._works and thread in (self.thread, ANY_THREAD):
+            at = at, self.safely(self._device.event)
+        self._marks.extend((at, thread, call, about))
 
     def hand_on(self, last: bool = False) -> None:
         """Works on the marks that wait; to be called when the time is `due`."""
@@ -338,17 +343,19 @@ class Recorder:
 
     def trim(self) -> None:
         """Bounds the marks of a process that never comes to `hand_on`. Any thread may call it."""
-        if len(self._marks) > (FIELDS + 1) * 2 * MOST_MARKS:
+        if len(self._marks) > FIELDS * 2 * MOST_MARKS:
             self._work_in_background(unreadable, self._course.catch_up)
 
     def _add_sample(self, sample: Sample) -> None:
-        mark = (sample.at, ANY_THREAD, Course.sample, sample)
-        self._marks.extend((*mark, None) if self._has_devices else mark)
+        self._marks.extend((sample.at, ANY_THREAD, Course.sample, sample))
 
     def _tick(self) -> None:
-        sample = self.safely(self.stacks.sample, self.thread) if self._works else None
-        if sample is not None:
-            self._add_sample(sample)
+        """Within a pass, a sample can only show a wait for the GPU, or a search for anomalies."""
+        if self.trains and self._device is None and not self.conditions.anomaly_passes and (
+                self.sharing.depth or self.thread in self.inside):
+            self.stacks.sampled = monotonic()
+        elif self._works:
+            self.safely(lambda: self._add_sample(self.stacks.sample(self.thread)))
         if not self.trains:
             self.ticker.period = max(PERIOD, (monotonic() - self._began) / START_SAMPLES)
         if monotonic() > self.due + LATE:
@@ -379,29 +386,26 @@ class Recorder:
             self._give(self._passed(fields, passed, elapsed))
 
     def _give(self, marks: Iterable[Any]) -> None:
-        course, own = self._course, self.thread
+        course, own, preparing = self._course, self.thread, self._course.preparing
         for at, thread, call, about in marks:
             if thread != own and thread != ANY_THREAD:
                 self._foreign.append((at, thread, call, about))
                 if call in IN_BACKGROUND:
                     IN_BACKGROUND[call](course, at, about)
-            elif course.preparing and call not in PREPARING:
-                course.preparing[-1].note(call, about)
+            elif preparing and call not in PREPARING:
+                preparing[-1].note(call, about)
             else:
                 call(course, at, about)
 
     def _passed(self, fields: list[Any], last: bool, elapsed: Any) -> Iterable[Any]:
         """The marks without their events. Those that a GPU has yet to pass wait again."""
+        marks: Iterable[Any] = zip(*[iter(fields)] * FIELDS)
         if self._device is not None:
-            marks = list(zip(*[iter(fields)] * (FIELDS + 1)))
-            marks, left = self._device.moments(marks, last, elapsed)
+            marks, left = self._device.moments(list(marks), last, elapsed)
             if len(left) > MOST_MARKS:
                 marks, left = marks + self._device.moments(left, True, unreadable)[0], []
             self._marks[:0] = [field for mark in left for field in mark]
-            return marks
-        if self._has_devices:
-            del fields[FIELDS::FIELDS + 1]
-        return zip(*[iter(fields)] * FIELDS)
+        return marks
 
     def _give_up(self, error: Exception) -> None:
         if self._works:

@@ -14,7 +14,7 @@ from typing import Any
 from urllib.parse import quote
 
 from . import table as kinds
-from .naming import EVALUATION, FORWARD, INFERENCE, OTHER, Naming
+from .naming import EVALUATION, FORWARD, OTHER, Naming
 from .table import Frame, Row, Stack, Table
 
 MOST_FRAMES = 8  # of a stack; of a deeper one, those in the middle are left out
@@ -78,8 +78,6 @@ def _evidence(phase: str, row: Row, naming: Naming) -> str:
         return "preprocesses"
     if phase == EVALUATION:
         return "monitors" if naming.only_monitors(stack) else "unproven"
-    if phase == INFERENCE and naming.feeds(naming.site(stack)):
-        return "feeds"
     return "monitors" if phase == OTHER and naming.logs(stack) else "-"
 
 

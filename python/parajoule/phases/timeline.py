@@ -40,7 +40,7 @@ class Timeline:
         self.kinds: list[str] = []  # of the marks that are open
         self._open: list[Mark] = []  # A mark that does not count repeats the one around it.
         self._before: Mark | None = None
-        self._samples: dict[Stack, float] = {}  # seconds, since the last mark
+        self._samples: dict[Stack, float] | None = None  # seconds, since the last mark
         self._pending: list[Any] = []  # the end, the mark and the samples of each piece
         self._loaded = begin  # when the last batch came
         self._rows: list[Row] = []  # of the pieces that are kept
@@ -102,21 +102,25 @@ class Timeline:
     def sample(self, sample: Sample) -> None:
         """A line that the host runs while the GPU is still before the last mark delays nothing."""
         if sample.at > self.last and (self.is_free() or self.kinds[-1] == LOADER):
-            samples = self._samples
+            samples = self._samples = self._samples or {}
             stack = sample.stack if len(samples) < kinds.MOST_ROWS or sample.stack in samples else ()
             samples[stack] = samples.get(stack, 0.0) + min(sample.seconds, sample.at - self.last)
 
     def cut(self, at: float) -> None:
         if at > self.last:
-            mark, samples = self._open[-1] if self._open else None, None
-            if self._samples:
-                samples, self._samples = self._samples, {}
+            mark = self._open[-1] if self._open else None
             if self.layers and mark and mark.kind in CALLS:
                 self.layers[-1][""] += at - self.last
-            self._pending.append((at, mark, samples))
-            self.last = at
-            if len(self._pending) > MOST_PENDING:
-                self._file(None)
+            self._pending.append((at, mark, self._samples))
+            self.last, self._samples = at, None
+
+    def trim(self) -> None:
+        """Bounds what waits in a long call, the start and the end, and in a process that trains
+        nothing."""
+        if len(self._pending) > MOST_PENDING:
+            self._file(None)
+        if len(self._rows) - self._cuts[-1] > MOST_KEPT:
+            self._add_up_unwritten()
 
     def waited(self) -> float:
         """Returns the seconds of waiting for other ranks since the last call."""
@@ -186,20 +190,21 @@ class Timeline:
                    0 if seconds < SHORTEST_CLASS else (math.frexp(seconds)[1] + 8) // 2)
             span = table.spans.get(key) or table.add_span(key)
             span.runs += 1
-            span.step = span.step or table.steps
-            row = span.usual if samples is None else self._divide(span, samples, seconds)
-            row.seconds += end - times[-1]
-            rows.append(row)
-            times.append(end)
+            if not span.step:
+                span.step = table.steps
             if mark and mark.kind in _WAITS:
                 self._waits[span.rows[()]] += seconds
+            if samples:
+                self._divide(span, samples, seconds)
+                seconds = end - times[-1]
+            span.usual.seconds += seconds
+            rows.append(span.usual)
+            times.append(end)
         self._pending.clear()
-        if len(rows) - self._cuts[-1] > MOST_KEPT:
-            self._add_up_unwritten()
 
-    def _divide(self, span: Span, samples: dict[Stack, float], seconds: float) -> Row:
-        """Files all parts of a piece but the last one, and returns that one's row. Pieces that are
-        too short for a sample of their own follow the last sampled one of their span."""
+    def _divide(self, span: Span, samples: dict[Stack, float], seconds: float) -> None:
+        """Files all parts of a piece but the last one, whose row becomes the span's usual one.
+        Pieces that are too short for a sample of their own follow it."""
         if seconds - sum(samples.values()) > UNSAMPLED:
             samples[()] = samples.get((), 0.0) + seconds - sum(samples.values())
         scale = seconds / sum(samples.values())
@@ -209,20 +214,22 @@ class Timeline:
             self._rows[-1].seconds += scale * part
             self._times.append(self._times[-1] + scale * part)
         span.usual = self.table.row(span, last)
-        return span.usual
 
     def _lines_of(self, begin: int, end: int, first: int, last: int = -1) -> str:
-        times = self._times
-        lines = PhaseLines(times[min(begin, end)])
-        phases = [row.phase for row in self._rows[begin:end]]
-        for place, phase, following in zip(range(begin + 1, end + 1), phases, [*phases[1:], ""]):
-            if following != phase:
-                seconds = times[place] - times[begin]
-                if seconds < PAUSE:
-                    lines.short.times[phase] += seconds
-                else:  # The time between steps is written only where it begins or ends the loop.
-                    lines.add(phase, times[begin], times[place], place == last or begin == first)
-                begin = place
+        """The time between steps is written only where it begins or ends the loop."""
+        if begin >= end:
+            return ""
+        rows, times = self._rows, self._times
+        phase, since = rows[begin].phase, times[begin]
+        lines = PhaseLines(since)
+        for row, at in zip(rows[begin:end], times[begin:end]):
+            if row.phase != phase:
+                if at - since < PAUSE:
+                    lines.short.times[phase] += at - since
+                else:
+                    lines.add(phase, since, at, since == times[first])
+                phase, since = row.phase, at
+        lines.add(phase, since, times[end], end == last or since == times[first])
         return lines.text()
 
     def _forget(self, first: int) -> None:
@@ -235,7 +242,6 @@ class Timeline:
             self._has_begun |= count > first
 
     def _add_up_unwritten(self) -> None:
-        """Bounds the start and the end, and a process that trains nothing."""
         sums: defaultdict[Row, float] = defaultdict(float)
         begin, times = self._cuts[-1], self._times[self._cuts[-1]:]
         for row, earlier, later in zip(self._rows[begin:], times, times[1:]):

@@ -60,7 +60,6 @@ void describe_site(std::string_view text, double steps, std::span<SampledStack> 
   constexpr std::pair<std::string_view, Evidence> names[] = {
       {"monitors", Evidence::monitors},
       {"unproven", Evidence::unproven},
-      {"feeds", Evidence::feeds},
       {"own_loader", Evidence::own_loader},
       {"preprocesses", Evidence::preprocesses}};
   const std::vector<std::string> words = words_of(text);

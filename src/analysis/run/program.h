@@ -29,7 +29,6 @@ enum class Evidence : std::uint8_t {
   none,
   monitors,     ///< By its name or its loader, the training needs nothing of it.
   unproven,     ///< It is taken for an evaluation only because it is rare.
-  feeds,        ///< Its inputs return in the training.
   own_loader,   ///< It gives batches without a DataLoader.
   preprocesses  ///< It lies in the forward pass, but adds nothing to autograd's graph.
 };
