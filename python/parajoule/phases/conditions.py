@@ -18,7 +18,8 @@ from .guard import tolerated
 MEMORY_POINTS = 16  # at equal numbers of steps; then every second one is dropped
 TENSOR_CORES_FROM = 8  # the compute capability of Ampere, which brought TF32
 _ENVIRONMENTS = ("dm_env", "envpool", "gym", "gymnasium", "pettingzoo", "pufferlib", "torchrl")
-TRAININGS = "the process runs several trainings, so the set-up of later ones counts as a part of steps"
+TRAININGS = ("the process runs several trainings, so the set-up of later ones counts as a part of "
+             "steps")
 
 
 def has_environments() -> bool:
@@ -55,7 +56,8 @@ def _host_memory() -> int:
 
 
 def _free_host_memory() -> int:
-    return 1024 * int(pathlib.Path("/proc/meminfo").read_text().split("MemAvailable:")[1].split()[0])
+    text = pathlib.Path("/proc/meminfo").read_text()
+    return 1024 * int(text.split("MemAvailable:")[1].split()[0])
 
 
 class Conditions:
@@ -116,7 +118,8 @@ class Conditions:
         known = self._optimizers.get(id(optimizer))
         if known and known() is optimizer:
             return False
-        self._optimizers = {key: each for key, each in self._optimizers.items() if each() is not None}
+        self._optimizers = {key: each for key, each in self._optimizers.items()
+                            if each() is not None}
         self._optimizers[id(optimizer)] = weakref.ref(optimizer)
         before = self._weight
         with tolerated:  # A wrapper may have no groups.

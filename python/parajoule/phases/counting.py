@@ -100,8 +100,8 @@ def is_ready_batch(item: Any) -> bool:
     with tolerated:  # Containers may throw.
         entries = [*entries_in(item)]
         tensors = [each.tensor for each in entries]
-        return len(tensors) > 1 and _rank_of(entries[0].name) == 2 and tensors[0].dim() in (2, 4, 5) and (
-            len(tensors[0]) == len(tensors[-1]) > 1)
+        return len(tensors) > 1 and _rank_of(entries[0].name) == 2 and (
+            tensors[0].dim() in (2, 4, 5) and len(tensors[0]) == len(tensors[-1]) > 1)
     return False
 
 

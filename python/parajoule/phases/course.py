@@ -82,8 +82,8 @@ class Course:
         elif way not in self._undecided:
             # Two loaders that are read side by side belong together.
             last = self._undecided[-1] if self._undecided else None
-            if last and (self._inferences > 1 or len(last.batches) > 1 or way.gradients > last.gradients
-                         or len(self._undecided) >= ACCUMULATED):
+            if last and (self._inferences > 1 or len(last.batches) > 1
+                         or way.gradients > last.gradients or len(self._undecided) >= ACCUMULATED):
                 self._dismiss()
             self._undecided.append(way)
             if len(mark.datasets) < MOST_WAYS:

@@ -38,7 +38,8 @@ class Gradients:
             return
         runs = self._runs[mark, is_call] = self._runs.get((mark, is_call), 0) + 1
         if runs <= FIRST_RUNS or runs & (runs - 1) == 0:
-            self._stretches = [*self._stretches[-MOST_STRETCHES:], [begin, self._last, mark, is_call, 0]]
+            del self._stretches[:-MOST_STRETCHES]
+            self._stretches.append([begin, self._last, mark, is_call, 0])
 
     def walk(self, mark: Mark, roots: Any) -> None:
         """The pass of that mark begins at these tensors."""

@@ -124,8 +124,9 @@ class Models:
     def _leave_layer(self, layer: Any, result: Any) -> None:
         """A reentrant checkpoint gets its gradients later."""
         now, recorder = monotonic(), self._recorder
-        has_gradients = next(self.tensors_in(result), None) is None or self._needs_gradients(result) or (
-            recorder.recomputes and not self._torch.is_grad_enabled())
+        has_gradients = next(self.tensors_in(result), None) is None or (
+            self._needs_gradients(result)
+            or recorder.recomputes and not self._torch.is_grad_enabled())
         recorder.add((now, get_ident(), Course.leave_layer,
                       (text(type(layer).__name__), has_gradients, self._call[0])))
 

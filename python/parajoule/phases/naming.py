@@ -1,9 +1,5 @@
 """The phase of each row of a `Table`. It is a pure function, which needs neither PyTorch nor clock.
 
-The stacks of the updates, the backward passes and the calls that got gradients form the training's
-*path*. Any other stack belongs to the *site* at which it leaves that path: a line, or a loop that
-does not contain the training.
-
 The rules are numbered as in docs/measuring.md. A new one must mend two of the programs in
 test/python/recordings, and break none.
 """
@@ -12,15 +8,13 @@ from __future__ import annotations
 
 import functools
 import re
-from collections import Counter
-from typing import Any
 
 from . import table as kinds
-from .table import BACKWARD, CALLS, LOADER, SAVE, STEPS, UPDATE, WAIT, Frame, Mark, Row, Stack
+from .path import Path, Site
+from .table import BACKWARD, CALLS, FORWARD, LOADER, SAVE, STEPS, UPDATE, WAIT, Mark, Row, Stack
 
-FORWARD, INFERENCE, EVALUATION, OTHER = "forward", "inference", "evaluation", "other"
+INFERENCE, EVALUATION, OTHER = "inference", "evaluation", "other"
 LEAST_RETURNED = 0.2  # of the inputs; the openings of a game return by chance
-_PHASES = {kinds.GRADIENT: BACKWARD, kinds.RECOMPUTATION: BACKWARD, kinds.EXCHANGE: WAIT}
 _EVALUATES = r"eval|evaluat(e|ion|or)|val|valid|validat(e|ion|or)|test"
 _SAVES = r"save_(checkpoint|ckpt|file|model|pretrained|state|weights)|state_dict_saver"
 _LOGS = (r"log(?!_(prob|softmax|lik))|logg(er|ing)|print|report|[a-z]*plot[a-z]*|visuali[sz]e|tqdm"
@@ -33,21 +27,6 @@ def _says(words: str, name: str) -> bool:
     """Whether a name such as `EvalCallback.on_step` has one of the words."""
     plain = re.sub(r"(?<=[a-z])(?=[A-Z])|\W", "_", name).lower()
     return bool(re.search(f"(^|_)({words})(_|$)", plain))
-
-
-def _phase_of(mark: Mark) -> str:
-    return FORWARD if mark.kind in CALLS else _PHASES.get(mark.kind, mark.kind)
-
-
-class Site:
-    def __init__(self, depth: int, is_inside_loop: bool, is_last: bool, part: str) -> None:
-        self.depth = depth  # the frames that its stacks share with the path
-        self.is_inside_loop = is_inside_loop  # Its line lies in a loop that contains the training.
-        self.is_last = is_last  # Its line lies below all lines of the training in its function.
-        self.part = part  # the phase that its function leads to, if that is the only one
-        self.recurs = False  # It ran between two updates.
-        self.marks: set[Mark] = set()  # that do not train
-        self.runs = 0  # of the gaps in which it was sampled
 
 
 class Naming:
@@ -64,8 +43,9 @@ class Naming:
                        for frame in mark.stack if self._is_named((frame,))}
         self._training = set(filter(self._trains, marks))
         self._datasets = {each for mark in marks if mark.is_trained for each in mark.datasets}
-        self._find_path()
-        self._find_sites(set(marks) - self._training)
+        self.path = Path(table, self._training)
+        self.site = self.path.site
+        self._describe_sites(set(marks) - self._training)
         self._purposes: dict[Mark | None, str] = {
             mark: self._purpose_of_call(mark) for mark in marks
             if mark.kind in CALLS and mark not in self._training}
@@ -74,21 +54,7 @@ class Naming:
                 if self._feeds(self.site(mark.stack)) or not self._is_named(mark.stack):
                     self._purposes[mark] = INFERENCE
 
-    def _find_path(self) -> None:
-        self._path: dict[Frame, Any] = {}
-        self._parts: dict[int, str] = {}  # by the id of a node of the path
-        for mark in self._training:
-            node, phase = self._path, _phase_of(mark)
-            for frame in mark.stack:
-                node = node.setdefault(frame, {})
-                self._parts[id(node)] = phase if self._parts.get(id(node), phase) == phase else ""
-        frames = {frame for mark in self._training for frame in mark.stack}
-        lines = Counter(frame[:2] for frame in frames)
-        self._forks = {function for function, count in lines.items() if count > 1}
-
-    def _find_sites(self, marks: set[Mark]) -> None:
-        self._sites: dict[Any, Site] = {}
-        self._sites_of_stacks: dict[Stack, Site] = {}
+    def _describe_sites(self, marks: set[Mark]) -> None:
         for mark in marks:
             self.site(mark.stack).marks.add(mark)
         for span in self._table.spans.values():
@@ -98,28 +64,11 @@ class Naming:
                 site.runs += 0 if span.within else span.runs
         # Around a loop whose pauses recur, a further one may repeat the whole training.
         self._loop_depth = min(
-            (site.depth for site in self._sites.values() if site.recurs and site.marks
+            (site.depth for site in self.path.sites.values() if site.recurs and site.marks
              and not self._is_usual(max(mark.steps for mark in site.marks))), default=0)
         self._marks_in_loop = self._training | {
-            mark for site in self._sites.values() for mark in site.marks
+            mark for site in self.path.sites.values() for mark in site.marks
             if site.recurs or self._would_recur(site) and (mark.last_step > 0 or mark.is_trained)}
-
-    def site(self, stack: Stack) -> Site:
-        if stack not in self._sites_of_stacks:
-            if len(self._sites_of_stacks) > kinds.MOST_MARKS + kinds.MOST_ROWS:
-                self._sites_of_stacks.clear()
-            self._sites_of_stacks[stack] = self._find_site(stack)
-        return self._sites_of_stacks[stack]
-
-    def line_of(self, stack: Stack) -> int:
-        """Returns the place of the frame by which people know a stack's site. That is the user's
-        last one, unless a library runs the loop. It is never one of PyTorch."""
-        depth = self.site(stack).depth
-        users = next((place for place in range(depth, -1, -1) if not stack[place].is_library), depth)
-        depth = users if stack[users][:2] in self._forks else depth
-        while depth and stack[depth].is_library and stack[depth].file.startswith("torch/"):
-            depth -= 1
-        return depth
 
     def mark_of(self, row: Row) -> Mark | None:
         """Returns None in a gap. An optimizer's closure has gaps too, up to its backward pass."""
@@ -146,14 +95,14 @@ class Naming:
         mark, stack = self.mark_of(row), self.stack_of(row)
         before, after, site = row.span.before, row.span.after, self.site(stack)
         if mark and (mark.kind == kinds.COMPILATION or mark in self._training):  # rules 2 and 3
-            return _phase_of(mark)
+            return mark.phase()
         if self._saves(row, mark, stack):  # rule 4
             return SAVE
         purpose = self._purposes.get(mark) or self._purpose_around(row, mark, stack)
         if purpose:  # rules 5 to 9
             return purpose
         if mark:  # rules 2 and 10
-            return _phase_of(mark)
+            return mark.phase()
         called = [frame for frame in stack[site.depth + 1:] if not frame.file.startswith("tqdm/")]
         if any(frame.is_generator or _says(_LOADS, frame.function) for frame in called[:1]) or any(
                 frame.is_library and _says("queues?_py_.*get", frame.file + "/" + frame.function)
@@ -219,26 +168,6 @@ class Naming:
         if mark.kind in CALLS and mark.is_trained or mark.kind == BACKWARD:
             return self._tests.isdisjoint(frame[:2] for frame in mark.stack)
         return mark.kind in (*STEPS, kinds.REPLAY)
-
-    def _find_site(self, stack: Stack) -> Site:
-        node, depth = self._path, 0
-        while depth < len(stack) - 1 and stack[depth] in node:
-            node, depth = node[stack[depth]], depth + 1
-        if not stack:
-            return self._sites.setdefault((), Site(0, False, False, ""))
-        frame = stack[depth]
-        key: tuple[int, Any] = id(node), frame
-        lines = [each.line for each in node if each[:2] == frame[:2]]
-        part = self._parts.get(id(node), "")
-        if not lines and depth:  # The line above calls this function as well as the training.
-            part = part if part == FORWARD else ""  # A loss may share the line of its backward pass.
-            depth -= 1
-            frame, key, lines = stack[depth], (id(node), frame[:2]), [stack[depth].line]
-        loops = sorted(loop for loop in self._table.loops.get(frame.file, ())
-                       if loop[0] <= frame.line <= loop[1])
-        own = [loop for loop in loops if not any(loop[0] <= line <= loop[1] for line in lines)]
-        return self._sites.setdefault((id(node), own[0]) if own else key, Site(
-            depth, len(own) < len(loops), all(line < frame.line for line in lines), part))
 
     def _purpose_of_call(self, mark: Mark) -> str:
         site = self.site(mark.stack)

@@ -14,8 +14,8 @@ from typing import Any
 from urllib.parse import quote
 
 from . import table as kinds
-from .naming import EVALUATION, FORWARD, OTHER, Naming
-from .table import Frame, Row, Stack, Table
+from .naming import EVALUATION, OTHER, Naming
+from .table import FORWARD, Frame, Row, Stack, Table
 
 MOST_FRAMES = 8  # of a stack; of a deeper one, those in the middle are left out
 TOLD = {"stack": 64, "site": 24, "module": 6}  # the heaviest
@@ -61,9 +61,9 @@ def _stack_of(row: Row, phase: str, naming: Naming) -> Stack:
             span.before.kind in kinds.CALLS) else span.after
         if not (span.step and neighbour and neighbour.stack):
             return ()
-        line = _shown(neighbour.stack, naming.line_of(neighbour.stack))[0]
+        line = _shown(neighbour.stack, naming.path.line_of(neighbour.stack))[0]
         return (line, Frame("?", "(just before)", 0)) if phase == OTHER else (line,)
-    shown = _shown(stack, naming.line_of(stack))
+    shown = _shown(stack, naming.path.line_of(stack))
     callee = mark and not row.stack and (mark.callee or mark.kind == kinds.RECOMPUTATION and mark.kind)
     if not callee:
         return shown
@@ -87,7 +87,8 @@ def facts_of(table: Table, naming: Naming) -> dict[str, str]:
     evidence: dict[tuple[str, Frame], dict[str, float]] = {}
     recomputation = 0.0
     for row in table.rows():
-        phase, stack, mark = row.phase or naming.phase(row), naming.stack_of(row), naming.mark_of(row)
+        phase = row.phase or naming.phase(row)
+        stack, mark = naming.stack_of(row), naming.mark_of(row)
         shown = _stack_of(row, phase, naming) if row.seconds else ()
         if not shown:
             continue
@@ -98,7 +99,8 @@ def facts_of(table: Table, naming: Naming) -> dict[str, str]:
         seconds["site"][site] += row.seconds
         evidence.setdefault(site, defaultdict(float))[_evidence(phase, row, naming)] += row.seconds
         if not mark:
-            runs.setdefault(site, {})[row.span] = row.span.runs * bool(stack or row.span.follows_loader)
+            is_counted = bool(stack or row.span.follows_loader)
+            runs.setdefault(site, {})[row.span] = row.span.runs * is_counted
         elif mark.kind == kinds.RECOMPUTATION:
             recomputation += row.seconds
         else:

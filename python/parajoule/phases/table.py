@@ -1,6 +1,6 @@
 """All that is recorded of a training's time: a bounded table of call sites and facts.
 
-It names nothing. naming.py gives its rows their phases.
+naming.py gives its rows their phases.
 """
 
 from __future__ import annotations
@@ -24,6 +24,9 @@ SAVE = "checkpoint"
 WAIT = "exposed_communication"
 REPLAY = "graph_replay"
 COMPILATION = "compilation"
+FORWARD = "forward"
+_PHASES = {**dict.fromkeys(CALLS, FORWARD), GRADIENT: BACKWARD, RECOMPUTATION: BACKWARD,
+           EXCHANGE: WAIT}
 
 MOST_MARKS = 2000  # Further ones have no stack.
 MOST_SPANS = 8000  # Further ones have no neighbours.
@@ -58,12 +61,17 @@ class Mark:
         self.layers: dict[str, float] = {}  # seconds in the calls that were timed, by class
         self.within: dict[str, Mark] = {}  # by kind: the marks that have no stack of their own
 
+    def phase(self) -> str:
+        """Returns the phase of its time, if it is a part of the training."""
+        return _PHASES.get(self.kind, self.kind)
+
 
 class Span:
     """Time of one kind: `within` a mark or else in a gap, between the same two neighbours, and of
     a similar length. Loaders and waits are no neighbours."""
 
-    __slots__ = ("after", "before", "follows_loader", "is_long", "rows", "runs", "step", "usual", "within")
+    __slots__ = ("after", "before", "follows_loader", "is_long", "rows", "runs", "step", "usual",
+                 "within")
 
     def __init__(self, within: Mark | None, before: Mark | None, after: Mark | None,
                  follows_loader: bool, length_class: int) -> None:
