@@ -118,7 +118,7 @@ class Conditions:
         known = self._optimizers.get(id(optimizer))
         if known and known() is optimizer:
             return False
-        self._optimizers = {key: each for key, each in self._optimizers.items()
+        self._optimizers = {key: each for key, each in self._optimizers.copy().items()
                             if each() is not None}
         self._optimizers[id(optimizer)] = weakref.ref(optimizer)
         before = self._weight

@@ -49,10 +49,11 @@ class Gradients:
             calls, self._calls, mark.follows_graph = self._calls, [], True
             if calls and not any(each.is_trained for each in calls):
                 calls[-1].is_trained = True
-        if not self._stretches:
+        stretches = self._stretches.copy()
+        if not stretches:
             return
-        numbers = _numbers_in(roots, min(stretch[0] for stretch in self._stretches))
-        for stretch in self._stretches:
+        numbers = _numbers_in(roots, min(stretch[0] for stretch in stretches))
+        for stretch in stretches:
             begin, end, reached, is_call, _ = stretch
             stretch[4] += 1
             if not numbers.isdisjoint(range(begin, end)):
@@ -60,7 +61,7 @@ class Gradients:
                 fact = "follows_graph" if not is_call else (
                     "is_trained" if accumulates else "is_differentiated")
                 setattr(reached, fact, True)
-        self._stretches = [stretch for stretch in self._stretches if stretch[4] < MOST_WALKS]
+        self._stretches = [stretch for stretch in stretches if stretch[4] < MOST_WALKS]
 
 
 def _numbers_in(roots: Any, least: int) -> set[int]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import random
 import sys
-from collections import deque
+from itertools import takewhile
 from typing import Any, NamedTuple
 
 from .copies import Copy, copy_of, is_captured, unobserved
@@ -36,7 +36,7 @@ class Padding:
     def __init__(self) -> None:
         self._random = random.Random(0)  # The program's generator stays as it is.
         self._batches = self._drawn = self._run_end = self._run = 0
-        self._waiting: deque[_Sample] = deque()
+        self._waiting: list[_Sample] = []
         self._known = self._unknown = self._padding = 0  # tokens, times their weights
         self._longest = 0  # the known tokens, had each batch been cut to its longest sequence
         self._lengths: dict[int, int] = {}  # by place
@@ -45,7 +45,7 @@ class Padding:
         self._is_replayed = False
 
     def __getstate__(self) -> dict[str, Any]:
-        return {**self.__dict__, "_waiting": deque()}
+        return {**self.__dict__, "_waiting": []}
 
     def next_weight(self) -> int:
         """A batch comes. Returns 0, or the weight with which the caller shall `add` it."""
@@ -77,9 +77,12 @@ class Padding:
 
     def share(self) -> float | None:
         """Returns None if it is not known. Copies that have not arrived are left for later."""
-        while self._waiting and self._waiting[0].copy.has_arrived():
+        # Until the first backward pass, several threads may be here.
+        arrived = [*takewhile(lambda each: each.copy.has_arrived(), self._waiting.copy())]
+        del self._waiting[:len(arrived)]
+        for sample in arrived:
             with unobserved():
-                self._read(self._waiting.popleft())
+                self._read(sample)
         is_known = self._known >= LEAST_KNOWN * (self._known + self._unknown)
         if not (self._has_evidence and is_known) or self._is_replayed:
             return None

@@ -10,6 +10,7 @@ from __future__ import annotations
 import ctypes
 import re
 from collections import deque
+from threading import Lock
 from time import monotonic
 from typing import Any
 
@@ -34,6 +35,7 @@ class Returns:
         self._first: dict[Mark, set[int]] = {}  # the hashes of the inputs in each mark's first step
         self._rows: dict[Mark, dict[bytes, bool]] = {}  # with whether each has returned
         self._copies: deque[tuple[Mark | None, Copy, int, bool]] = deque(maxlen=CALLS)
+        self._lock = Lock()
         self._due = monotonic()  # before which the searches have no time left
 
     def wants(self, mark: Mark, updates: int) -> bool:
@@ -60,6 +62,11 @@ class Returns:
             length = tensor.shape[-3:].numel() if tensor.dim() > 4 else (
                 tensor.numel() // len(tensor) if tensor.dim() > 1 else tensor.numel())
             self._copies.append((mark, copy, length, self._is_later))
+        if not self._lock.locked():  # Until the first backward pass, any thread may be training.
+            with self._lock:
+                self._read_copies()
+
+    def _read_copies(self) -> None:
         while self._copies and self._copies[0][1].has_arrived():
             mark, (values, _), length, is_later = self._copies.popleft()
             data = ctypes.string_at(values.data_ptr(),
