@@ -220,6 +220,23 @@ class Padding(Case):
         self.assertEqual(self.facts([(text(2, 4), mask([1, 1], 4)), (text(2, 4), mask([1, 0], 4))]),
                          ["?", "?"])
 
+    def test_an_evaluation_with_gradients_adds_neither_tokens_nor_padding(self):
+        def program():
+            model = nn.Sequential(Masked(9, 2, 0))
+
+            def batches():
+                for _ in range(4):
+                    yield from [mask([2, 4], 10)] * 3
+                    model.eval()(mask([20, 20], 20))
+                    model.train()
+
+            train(batches(), model[0])
+            return marks._recorder.facts["padding"]
+
+        told = recorded(program)
+        self.assertEqual((told.result, told.tokens), ("0.700", [20] * 12))
+        self.assertNotIn("Sequential", str([told.facts.get(f"module.{place}") for place in range(6)]))
+
     def test_an_additive_mask_is_not_read(self):
         self.assertEqual(self.facts([(text(2, 4), 1e9 * (mask([1, 1], 4) - 1))]), [None, None])
 

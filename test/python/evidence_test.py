@@ -13,6 +13,7 @@ import sys
 import threading
 import time
 import unittest
+import warnings
 import weakref
 from unittest import mock
 
@@ -412,6 +413,16 @@ class Facts(unittest.TestCase):
         facts = recorded(lambda: train(batch for _ in range(3) for batch in with_a_worker(
             torch.ones(8, 4), persistent_workers=True))).facts
         self.assertEqual((facts["loader_restarts"], facts["loader_is_persistent"]), ("2", "1"))
+
+    def test_the_start_of_further_workers_is_a_part_of_a_restart(self):
+        def program():
+            warnings.simplefilter("ignore")  # The machine may have fewer cores than workers.
+            os.register_at_fork(after_in_parent=lambda: time.sleep(NAP))
+            batches = DataLoader(torch.ones(8, 4), 4, num_workers=4, multiprocessing_context="fork")
+            train(batch for _ in range(2) for batch in batches)
+
+        facts = recorded(program).facts
+        self.assertGreaterEqual(float(facts["loader_restart_seconds"]), 4 * NAP)
 
     def test_loading_the_first_batch_is_no_part_of_a_restart(self):
         def program():

@@ -8,9 +8,12 @@ busy machine cannot make shorter.
 
 from __future__ import annotations
 
+import _thread
 import collections
+import contextlib
 import copy
 import itertools
+import math
 import os
 import pathlib
 import pickle
@@ -22,6 +25,7 @@ import time
 import types
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 from parajoule import phases
 
@@ -275,6 +279,79 @@ class Loops(Case):
         self.check(lambda: train(loader(), loss=apart), [4] * 5)
         self.check(lambda: train([torch.ones(4, 4)] * 3, loss=apart), [4, None, None],
                    said=[steps.SEVERAL_CALLS])
+
+    def test_two_views_that_begin_late(self):
+        def program():
+            steps_so_far = itertools.count()
+            train(loader(80), loss=lambda model, x: model(x.repeat(1 + next(steps_so_far) // 15, 1)).sum())
+
+        self.check(program, [4] * 20, said=[steps.OTHER_ROWS])
+
+    def test_a_late_change_of_the_input_s_size(self):
+        sizes = [4] * 300 + [2, 2, 7, 4]
+        self.check(lambda: train(torch.ones(size, 4) for size in sizes), sizes)
+
+    def test_a_batch_that_fails_to_load_leaves_the_sizes_of_the_next_ones(self):
+        def collate(rows):
+            if len(rows) == 3:
+                raise OSError("a damaged file")
+            return [*rows]
+
+        def batches():
+            indices = [range(size) for size in (2, 3, 4, 5)]
+            iterator = iter(DataLoader(torch.ones(9, 4), batch_sampler=indices, collate_fn=collate))
+            for _ in indices:
+                with contextlib.suppress(OSError):
+                    yield next(iterator)
+
+        weight = torch.ones(4, requires_grad=True)
+        told = recorded(lambda: train(batches(), loss=lambda _, x: (x[0] * weight).sum()))
+        self.assertEqual(told.samples, [2, 4, 5])
+
+    def test_a_batch_that_loads_its_items_when_they_are_read_is_not_read(self):
+        class Lazy(collections.UserDict):
+            def __getitem__(self, key):
+                reads.append(key)
+                return super().__getitem__(key)
+
+        class Model(nn.Linear):
+            def forward(self, batch):
+                return super().forward(batch["x"])
+
+        reads = []
+        told = self.check(lambda: train([Lazy(x=torch.ones(3, 4))] * 2, Model(4, 1)) or reads, [3] * 2)
+        self.assertEqual(told.result, ["x"] * 2)
+
+    def test_a_model_may_recurse_as_deeply_as_without_the_observer(self):
+        class Tree(nn.Linear):
+            def forward(self, x, depth):
+                return self(x, depth - 1) if depth else super().forward(x)
+
+        depth = 850 // (4 if hasattr(nn.Module, "_wrapped_call_impl") else 3)
+        self.check(lambda: train(loader(), Tree(4, 1), lambda model, x: model(x, depth).sum()), [4] * 5)
+
+    def test_saving_without_a_frame_of_python_above_it_as_at_exit(self):
+        def program():
+            train(loader())
+            file = pathlib.Path(FOLDER.name, f"saved by {os.getpid()}")
+            _thread.start_new_thread(torch.save, (1, str(file)))
+            deadline = time.monotonic() + 30
+            while not file.exists() and time.monotonic() < deadline:
+                time.sleep(0.001)
+            return file.exists()
+
+        self.assertTrue(self.check(program, [4] * 5).result)
+
+    def test_an_interrupt_in_the_work_on_the_marks_loses_no_later_step(self):
+        def program():
+            marks._recorder.due = math.inf
+            train(loader())
+            interrupt = mock.patch.object(course.Timeline, "begin", side_effect=KeyboardInterrupt)
+            with interrupt, self.assertRaises(KeyboardInterrupt):
+                marks._recorder.hand_on()
+            train(loader())
+
+        self.assertEqual(len(recorded(program).samples), 10)
 
     def test_a_gan(self):
         def program(batches):

@@ -1,5 +1,6 @@
 """Each rule by which rows get their phases, and the bounds of the table, by made-up clocks."""
 
+import random
 import unittest
 from unittest import mock
 
@@ -226,6 +227,25 @@ class Gaps(Case):
         self.check(lambda loop: (series("validate")(loop), loop.run("main:22 plot:1", 9)), evaluation=3)
         self.assertLessEqual({"other train.py:22:main 3 monitors", "backward train.py:12:main 13 -",
                               "evaluation train.py:20:main 3 monitors"}, {*self.loop.facts("site.")})
+
+
+class Shares(Case):
+    def test_the_line_that_follows_a_mark_gets_its_share_of_a_gap(self):
+        loop, chance = Loop(), random.Random(0)
+        interval = due = 0.05
+        for _ in range(1000):
+            loop.step()
+            for stack, seconds in (("main:20 log:1", 0.015), ("main:21 augment:1", 0.085)):
+                while due < seconds:
+                    loop.passes(due)
+                    loop.mark(Course.sample, Sample(loop.now, interval, stack_of(stack)))
+                    seconds -= due
+                    interval = due = chance.uniform(0.025, 0.075)
+                loop.passes(seconds)
+                due -= seconds
+        loop.told()
+        time, = (float(each.split()[0]) for each in loop.facts("stack.") if each.endswith(":log"))
+        self.assertAlmostEqual(time, 15, delta=3)
 
 
 class LongJobs(Case):

@@ -24,7 +24,7 @@ MISSED = {
     # PyTorch's wrapper of each parameter's optimizer, within the backward pass, lies outside our mark.
     "torchtune": ["backward 66%, not 60% to 60%", "update 8%, not 14% to 14%"],
     # No update follows its last two batches, and it copies the model for a checkpoint in the loop.
-    "yolov5": ["272 samples, not [288]", "checkpoint 9%, not 18% to 18%", "other 17%, not 1% to 4%"]}
+    "yolov5": ["272 samples, not [288]", "checkpoint 9%, not 18% to 18%", "other 15%, not 1% to 4%"]}
 
 
 def faults_of(file, is_slow=False):

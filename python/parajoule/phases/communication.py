@@ -17,6 +17,7 @@ from typing import Any, Callable
 from .collectives import METHODS, replace_method
 from .course import Course
 from .recorder import Recorder
+from .stacks import module_of
 from .table import WAIT
 
 # The operators have their input first, and their group last.
@@ -106,10 +107,10 @@ class Communication:
 
         @functools.wraps(inner)
         def wait_event(stream: Any, event: Any) -> Any:
-            caller: Any = sys._getframe(1)
-            if caller.f_code.co_name == "wait_stream":
+            caller = sys._getframe().f_back
+            if caller and caller.f_code.co_name == "wait_stream":
                 caller = caller.f_back
-            marked = str(caller.f_globals.get("__name__")).startswith("torch.distributed.")
+            marked = module_of(caller).startswith("torch.distributed.")
             waits = marked and self._recorder.safely(self._recorder.trains_on, stream)
             return (waiting if waits else inner)(stream, event)
 

@@ -11,6 +11,7 @@ from typing import Any, Callable, Iterator
 from .course import Course
 from .graphs import Graph
 from .recorder import ANY_THREAD, Recorder
+from .stacks import module_of
 from .table import COMPILATION, REPLAY
 
 DEPTH = 2  # of lists and dictionaries in which a compiled function's arguments are looked for
@@ -119,9 +120,9 @@ def _marked_replay(inner: Callable[[Any], Any], recorder: Recorder, inside: set[
 
     @functools.wraps(inner)
     def replay(self: Any) -> Any:
-        thread, caller = get_ident(), sys._getframe(1).f_globals.get("__name__")
+        thread, caller = get_ident(), module_of(sys._getframe().f_back)
         in_pass = thread in inside or recorder.marking_thread() == ANY_THREAD
-        if in_pass or str(caller).startswith("torch._inductor."):
+        if in_pass or caller.startswith("torch._inductor."):
             return inner(self)
         if recorder.trains:  # The last pass was on the stream of the warm-up or the capture.
             recorder.safely(recorder.succeeds)

@@ -12,6 +12,7 @@ import math
 import re
 import sys
 from collections.abc import Mapping
+from types import MappingProxyType
 from typing import Any, Iterator, NamedTuple
 
 from .guard import tolerated
@@ -71,10 +72,20 @@ def entries_in(value: Any, depth: int = DEPTH, name: str = "", holder: Any = Non
             for each in value:
                 yield from entries_in(each, depth - 1, name, holder, (*lists, value), is_no_text)
     elif depth and isinstance(value, (dict, Mapping)):  # The first test is much faster.
-        for key in sorted(value.keys(), key=_rank_of):
+        items = _stored_items(value)
+        for key in sorted(items, key=_rank_of):
             name = key if type(key) is str else ""
-            yield from entries_in(value[key], depth - 1, name, value, lists,
+            yield from entries_in(items[key], depth - 1, name, items, lists,
                                   is_no_text or _is_no_text(name))
+
+
+def _stored_items(mapping: Any) -> Any:
+    """It calls no method of the program, which might load or augment an item as it is read."""
+    if type(mapping) in (dict, MappingProxyType):
+        return mapping
+    stores = [mapping] if isinstance(mapping, dict) else [
+        each for each in getattr(mapping, "__dict__", {}).values() if isinstance(each, dict)]
+    return {key: value for each in stores for key, value in dict.items(each)}
 
 
 def holds_indices(tensor: Any) -> bool:

@@ -11,26 +11,34 @@ from typing import Any
 from .steps import Pass
 
 MOST_DATASETS = 4096  # of evaluations, that are remembered
-_MOMENT = struct.Struct("d")
-_inherited: list[mmap.mmap] = []  # `Pass.ready` of the last way that has started workers
+_SECONDS = struct.Struct("d")
+_inherited: list[mmap.mmap] = []  # `Pass.first_fetch` of the last way that has started workers
 
 
 def watch_workers(way: Pass) -> None:
     """Workers are about to start. Persistent ones would have to load the first batch too, so a
-    forked worker tells when it begins to. Other workers start so slowly that this matters less."""
-    way.ready = mmap.mmap(-1, _MOMENT.size)
-    _inherited[:] = [way.ready]
+    forked worker tells how long that takes. Other workers start so slowly that this matters less."""
+    way.first_fetch = mmap.mmap(-1, _SECONDS.size)
+    _inherited[:] = [way.first_fetch]
 
 
-def tell_ready() -> None:
-    """The first worker calls this before it loads anything."""
-    if _inherited and not _MOMENT.unpack(_inherited[0])[0]:
-        _MOMENT.pack_into(_inherited[0], 0, monotonic())
+def time_first_fetch(fetcher: Any, created: float) -> None:
+    """The first worker calls this with its fetcher, whose creation took so many seconds."""
+    inner = fetcher.fetch
+
+    def fetch(*arguments: Any) -> Any:
+        del fetcher.fetch  # That of its class is back.
+        begin = monotonic()
+        batch = inner(*arguments)
+        _SECONDS.pack_into(memory, 0, created + monotonic() - begin)
+        return batch
+
+    if _inherited:
+        memory, fetcher.fetch = _inherited.pop(), fetch
 
 
 def note_first_batch(way: Pass) -> None:
-    (ready,), way.ready = _MOMENT.unpack(way.ready), None
-    way.first_load = monotonic() - ready if ready else 0.0
+    (way.first_load,), way.first_fetch = _SECONDS.unpack(way.first_fetch), None
 
 
 class _Restarts:

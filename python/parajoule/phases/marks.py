@@ -24,7 +24,10 @@ from .course import Course
 from .guard import tolerated
 from .models import Models
 from .recorder import ANY_THREAD, Recorder
+from .stacks import module_of
 from .steps import Pass
+
+MOST_ADDED_FRAMES = 4000  # to the limit of recursion, for which the stack of C has room
 
 _recorder: Recorder | None = None  # of this process, since PyTorch is there
 _models: Models | None = None
@@ -103,7 +106,7 @@ def _attach_save(torch: Any, recorder: Recorder) -> None:
 
     @functools.wraps(inner)
     def save(*arguments: Any, **named: Any) -> Any:
-        if sys._getframe(1).f_globals.get("__name__") == "torch.storage":
+        if module_of(sys._getframe().f_back) == "torch.storage":
             return inner(*arguments, **named)
         recorder.safely(recorder.enter, kinds.SAVE)
         try:
@@ -151,7 +154,9 @@ def _attach_exec(name: str, recorder: Recorder) -> None:
 
 
 def _attach_models(torch: Any, models: Models) -> None:
-    module = torch.nn.Module
+    """Our frames come on top of those of each call, which a recursive model may nest deeply."""
+    module, limit = torch.nn.Module, sys.getrecursionlimit()
+    sys.setrecursionlimit(limit + min(limit, MOST_ADDED_FRAMES))
     module.__call__ = calls.wrap(module.__call__, _compiling(), models.inside, models.call,
                                  models.observers, models.call_layer)
 
@@ -198,7 +203,7 @@ def _attach_loader(torch: Any, recorder: Recorder, models: Models) -> None:
         recorder.safely(take, way)
         try:
             batch = inner(self)
-            if way.ready is not None:
+            if way.first_fetch is not None:
                 recorder.safely(loading.note_first_batch, way)
             sizes = own.get("_parajoule_sizes")
             samples = sizes.popleft() if sizes else 0
@@ -207,6 +212,10 @@ def _attach_loader(torch: Any, recorder: Recorder, models: Models) -> None:
             if not recorder.trains and samples and way.gradients:
                 recorder.safely(note_batch, batch)
             return batch
+        except Exception:
+            if own.get("_parajoule_sizes"):  # The program may skip a batch that has failed.
+                own["_parajoule_sizes"].popleft()
+            raise
         finally:
             now = monotonic()
             recorder.add((now, get_ident(), Course.taken, samples))
@@ -225,13 +234,15 @@ def _attach_workers(dataloader: Any, recorder: Recorder) -> None:
 
     @functools.wraps(inner)
     def create_fetcher(*arguments: Any, **named: Any) -> Any:
+        begin = monotonic()
+        fetcher = inner(*arguments, **named)
         with tolerated:
             worker = dataloader.get_worker_info()
             if worker is not None:
                 recorder.ticker.stop()
                 if worker.id == 0:
-                    loading.tell_ready()
-        return inner(*arguments, **named)
+                    loading.time_first_fetch(fetcher, monotonic() - begin)
+        return fetcher
 
     dataloader._DatasetKind.create_fetcher = staticmethod(create_fetcher)
 
@@ -291,6 +302,7 @@ def _attach_engine(torch: Any, recorder: Recorder, models: Models) -> None:
                                     accumulates)
             if begun is None:
                 return inner(self, *arguments, **named)
+            recorder.sharing.depth += 1  # No signal's handler can run before the next line.
             try:
                 return inner(self, *arguments, **named)
             finally:

@@ -168,7 +168,7 @@ class Models:
         return self._examine_call(now, module, (mark, known), (arguments, named))
 
     def _is_usual(self, module: Any, known: _Module, mark: Mark, arguments: Any) -> bool:
-        tensor = arguments[0] if arguments else None
+        tensor: Any = arguments[0] if arguments else None
         return bool(known.usual and known.usual[0].mark is mark and self._encoded is None
                     and type(tensor) is self._torch.Tensor and not tensor.is_nested
                     and tensor.shape == known.usual[1] and not known.weights.are_frozen(module))
@@ -334,6 +334,8 @@ class Models:
     def _sample_padding(self, given: Input, masked: _Masked) -> None:
         """Only the first model of a forward pass has tokens that count."""
         recorder, padding = self._recorder, self._padding
+        if given.mark.kind == kinds.CALL_IN_EVAL_MODE and not given.mark.is_trained:
+            return  # An evaluation need not disable gradients.
         if self._first[0] != recorder.conditions.passes and not recorder.sharing.depth:
             self._first = recorder.conditions.passes, given.model
         if recorder.sharing.depth or self._first[1] != given.model or not given.tokens:

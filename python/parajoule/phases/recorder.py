@@ -120,6 +120,7 @@ class Recorder:
         self._device: Device | None = None  # the model's GPU
         self.add: Callable[[Any], None] = self._marks.extend
         self._marks.clear()
+        self._unread: Iterable[Any] = ()  # marks whose work an interrupt has cut short
         now = monotonic()
         self.due = now + TOGETHER
         self._course = Course(now - since, self._write, self._has_room)
@@ -226,12 +227,11 @@ class Recorder:
         self.add((monotonic(), self.marking_thread(), Course.enter, (kind, self.stacks.mark(kind))))
 
     def begin_backward(self) -> None:
-        """The caller lowers `sharing.depth` when the pass is over."""
+        """The caller raises `sharing.depth` during the pass."""
         sharing = self.sharing
         if sharing.active and not sharing.depth:
             sharing.backward()
             self._course.in_microbatches = sharing.sends
-        sharing.depth += 1
 
     def updated(self, optimizer: Any) -> None:
         """An optimizer has taken its step, so FSDP has no gathered weights in the model."""
@@ -319,16 +319,16 @@ class Recorder:
             self.trim()
             return  # another thread's current GPU would get a context
         # The wait has a limit, because a signal handler may have interrupted the lock's holder.
-        if not self._lock.acquire(timeout=1 if last else 0):
+        if last and self._lock.acquire(timeout=1):
+            self._lock.release()
+        if self._lock.locked():
             return  # another thread is at it
-        try:
+        with self._lock:  # After `acquire`, an interrupt could leave it locked.
             self.due = monotonic() + TOGETHER
             with self.guard:
                 self._work(last)
             with self.guard:
                 self._write_rest(last)
-        finally:
-            self._lock.release()
 
     def _work(self, last: bool) -> None:
         self._tell(passed=last)
@@ -365,25 +365,27 @@ class Recorder:
 
     def _work_in_background(self, elapsed: Any, write: Callable[[float], None]) -> None:
         """Does the work of `hand_on` without calling PyTorch. `elapsed` reads the GPU's events."""
-        if not self._lock.acquire(blocking=False):
+        if self._lock.locked():
             return
-        try:
-            self._in_background = True
-            with self.guard:
+        with self._lock, self.guard:
+            try:
+                self._in_background = True
                 self._tell(False, elapsed)
                 if self._works:
                     write(monotonic())
                 self._write_rest(last=False)
-        finally:
-            self._in_background = False
-            self._lock.release()
+            finally:
+                self._in_background = False
 
     def _tell(self, passed: bool, elapsed: Any = None) -> None:
         """`passed`: also the marks that the GPU has not reached."""
+        if self._works:
+            self._give(self._unread)
         fields = self._marks[:]
         del self._marks[:len(fields)]
         if self._works:
-            self._give(self._passed(fields, passed, elapsed))
+            self._unread = iter(self._passed(fields, passed, elapsed))
+            self._give(self._unread)
 
     def _give(self, marks: Iterable[Any]) -> None:
         course, own, preparing = self._course, self.thread, self._course.preparing

@@ -105,7 +105,7 @@ def facts_of(table: Table, naming: Naming) -> dict[str, str]:
             recomputation += row.seconds
         else:
             runs.setdefault(site, {})[mark] = mark.steps if phase == EVALUATION else mark.runs
-            for name, time in mark.layers.items():
+            for name, time in mark.layers.items() if phase == FORWARD else ():
                 seconds["module"][name] += row.seconds * time / sum(mark.layers.values())
 
     def heaviest(key: str) -> Any:

@@ -97,6 +97,11 @@ def can_sample() -> bool:
     return bool(getattr(sys, "_is_gil_enabled", lambda: True)())
 
 
+def module_of(frame: Any) -> str:
+    """A function that C calls, as at exit, has no frame above it."""
+    return "" if frame is None else str(frame.f_globals.get("__name__"))
+
+
 def _lines_from(frame: Any) -> list[tuple[CodeType, int]]:
     """The innermost comes first. No frame is kept, because it would keep its tensors."""
     lines = []
@@ -142,7 +147,10 @@ class Stacks:
     def mark(self, kind: str, own_frames: int = 3) -> Mark:
         """Returns the mark of this kind at the calling thread's stack. It skips `own_frames`."""
         key: list[Any] = [kind]
-        frame: Any = sys._getframe(own_frames)
+        try:
+            frame: Any = sys._getframe(own_frames)
+        except ValueError:  # C has called PyTorch.
+            return self._table.mark(kind, ())
         while frame is not None:
             key += id(frame.f_code), frame.f_lasti
             frame = frame.f_back

@@ -30,8 +30,8 @@ _NOWHERE = Mark(CALL, ())
 class Pass:
     """One way through a data loader. Whether it trains shows with its first backward pass."""
 
-    __slots__ = ("ahead", "backward", "batches", "dataset", "early", "first_load", "gradients",
-                 "has_inferred", "idle", "is_persistent", "marks", "over", "ready",
+    __slots__ = ("ahead", "backward", "batches", "dataset", "early", "first_fetch", "first_load",
+                 "gradients", "has_inferred", "idle", "is_persistent", "marks", "over",
                  "serves_module", "start", "starts_workers", "trains", "workers")
 
     def __init__(self, gradients: bool = True, workers: int | None = None,
@@ -40,8 +40,8 @@ class Pass:
         self.workers, self.is_persistent = workers, is_persistent  # the loader's settings
         self.dataset = 0  # its id
         self.starts_workers = False
-        self.ready: Any = None  # memory in which such a worker notes when it begins to load
-        self.first_load = 0.0  # seconds from then until its batch was there
+        self.first_load = 0.0  # seconds that such a worker took for its first batch
+        self.first_fetch: Any = None  # memory in which it notes them
         self.start = 0.0  # seconds that were waited for the workers to start and to end
         self.early = 0  # batches before the first backward pass, until the first step
         self.backward = 0  # passes of the first step
@@ -120,7 +120,8 @@ def calls_of_pass(calls: list[Input]) -> list[Input]:
         return []
     place = calls.index(trained[0])
     before = calls[place - 1]
-    if place and before.rows == trained[0].rows and before.model != trained[0].model:
+    if place and before.rows == trained[0].rows and before.model != trained[0].model and (
+            before.mark.kind == CALL and 2 * before.mark.steps >= trained[0].mark.steps):
         return [before]
     *earlier, last = [each for each in trained if each.model == trained[0].model]
     if not earlier:
@@ -232,6 +233,9 @@ class Steps:
         return self._by_input(step, rows, passes[0][-1].rows), tokens
 
     def _by_input(self, step: Step, rows: int, first: int) -> int | None:
+        if step.batches == 1 and 0 < step.loaded < rows and rows % step.loaded == 0 and (
+                self.sizes.isdisjoint((first, rows))):  # Each sample has several views.
+            self._agreement = min(self._agreement, 0)
         if step.loaded or self.in_background and self.sizes:
             # A loader may be ahead of the model, and batches may be skipped.
             is_batch = first in self.sizes or rows in self.sizes

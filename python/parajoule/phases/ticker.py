@@ -11,6 +11,7 @@ import time
 from typing import Any, Callable
 
 PERIOD = 0.05  # seconds, on average
+LONGEST_INTERVAL = 1.5 * PERIOD  # unless the program holds the interpreter's lock
 GOLDEN_RATIO = 0.618033988749895
 FORK_WARNS = sys.version_info >= (3, 12)  # in a process with several threads
 

@@ -19,6 +19,7 @@ from .naming import Naming
 from .spans import PAUSE, PhaseLines
 from .stacks import Sample
 from .table import CALLS, COMPILATION, LOADER, SAVE, STEPS, WAIT, Mark, Row, Span, Stack, Table
+from .ticker import LONGEST_INTERVAL
 
 KEPT_SECONDS = 130.0  # `measure` closes its rows after that time.
 MOST_KEPT = 50_000  # pieces of time
@@ -104,7 +105,10 @@ class Timeline:
         if sample.at > self.last and (self.is_free() or self.kinds[-1] == LOADER):
             samples = self._samples = self._samples or {}
             stack = sample.stack if len(samples) < kinds.MOST_ROWS or sample.stack in samples else ()
-            samples[stack] = samples.get(stack, 0.0) + min(sample.seconds, sample.at - self.last)
+            # A late sample counts only since the mark. To cut usual ones too would shrink the share
+            # of whatever follows a mark.
+            seconds = min(sample.seconds, max(sample.at - self.last, LONGEST_INTERVAL))
+            samples[stack] = samples.get(stack, 0.0) + seconds
 
     def cut(self, at: float) -> None:
         if at > self.last:

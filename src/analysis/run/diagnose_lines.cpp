@@ -41,8 +41,10 @@ Finding line_finding(const Run& run, const CallSite& site, const Cost& saving) {
   const Conditions& conditions = conditions_of(run);
   const double steps = double(training.steps) * double(training.ranks.size());
   Finding finding{.cause = "between_steps", .title = "time at " + site.name()};
+  const bool is_rare = site.runs_per_step > 0 && site.runs_per_step < 0.5;
+  const Seconds each = site.cost.time / (is_rare ? steps * site.runs_per_step : steps);
   finding.evidence =
-      fmt::format("it took {} per step", terminal::step_time(site.cost.time / steps));
+      fmt::format("it took {} {}", terminal::step_time(each), is_rare ? "each time" : "per step");
   if (const auto innermost = site.innermost_line())
     finding.evidence += ", mostly at " + innermost->place();
   if (!site.frequency().empty()) finding.evidence += "; runs: " + site.frequency();

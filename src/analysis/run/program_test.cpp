@@ -76,7 +76,8 @@ TEST(ProgramLines, TheCostliestLineIsNamedWithItsOwnSaving) {
   EXPECT_TRUE(findings[1].is_fact());
   const Finding& finding = findings[0];
   EXPECT_EQ(finding.title, "time at my train.py:88 log_histograms");
-  EXPECT_EQ(finding.evidence, "it took 140 ms per step, mostly at utils.py:30; runs: 1 in 4 steps");
+  EXPECT_EQ(finding.evidence,
+            "it took 560 ms each time, mostly at utils.py:30; runs: 1 in 4 steps");
   EXPECT_EQ(finding.remedy, "call log_histograms less often");
   EXPECT_NEAR(finding.saving->measured.value, 2 * 14 * 100, 1);
 }
