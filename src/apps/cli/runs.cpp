@@ -1,4 +1,4 @@
-// parajoule runs: lists, shows, exports, merges, recomputes and compares the records of runs.
+// parajoule runs: lists, shows, exports, merges and recomputes the records of runs.
 
 #include <algorithm>
 #include <filesystem>
@@ -13,14 +13,13 @@
 #include <unistd.h>
 
 #include "analysis/show/exports/measure_fields.h"
-#include "analysis/show/report/comparison.h"
-#include "analysis/show/report/report_input.h"
 #include "analysis/show/summary/energy_text.h"
 #include "analysis/show/summary/run_text.h"
 #include "analysis/show/summary/runs_list.h"
 #include "analysis/show/summary/told.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/notation.h"
+#include "apps/cli/runs_compare.h"
 #include "apps/cli/runs_export.h"
 #include "apps/cli/runs_watch.h"
 #include "base/error.h"
@@ -41,9 +40,6 @@
 namespace parajoule::cli {
 namespace {
 
-using report::Comparison;
-using report::Judgement;
-using report::Point;
 using std::filesystem::path;
 
 struct Arguments {
@@ -56,166 +52,9 @@ struct Arguments {
   std::string wall;
   NotationArguments notation;
   int node = 0;
-  std::vector<std::string> sides;
-  std::vector<std::string> limits;
   ExportOptions exporting;
   WatchOptions watch;
 };
-
-/// The record that a person names, of the given or the usual folder. Prints which ones are passed
-/// over because they cannot be read.
-std::filesystem::path named_record(const std::string& records, const std::string& word) {
-  return store::find_record(store::records_folder(records), word, [](const std::string& why) {
-    std::cerr << fmt::format("parajoule: {}; using the record before it\n", terminal::shown(why));
-  });
-}
-
-// parajoule runs compare: is the second set of runs worse than the first?
-
-/// Adds the side's simulated runs to `simulated`.
-std::vector<Point> side_of(const std::string& records, const std::string& side,
-                           std::vector<report::SimulatedRun>& simulated) {
-  report::ReportInput input;
-  if (std::filesystem::exists(side))
-    report::add_path(side, input);
-  else
-    report::add_path(named_record(records, side), input);
-  report::complete(input);
-  std::vector<std::string> lines = report::told(input.left_out);
-  lines.insert(lines.end(), input.missing.begin(), input.missing.end());
-  for (const std::string& line : lines)
-    std::cerr << fmt::format("parajoule: {}\n", terminal::shown(line));
-  if (input.rows.empty())
-    throw base::Error(base::Fault::input, fmt::format("'{}' contains no runs", side));
-  simulated.insert(simulated.end(), input.simulated.begin(), input.simulated.end());
-  std::vector<Point> points = report::distinct(report::grouped(input.rows));
-  for (const Point& point : points)
-    if (!point.partial.empty())
-      std::cerr << fmt::format(
-          "parajoule: {}: its energy is not compared, because it was metered for only a part of "
-          "the time ({})\n",
-          terminal::shown(point.series), terminal::shown(point.partial.front()));
-  return points;
-}
-
-/// What a limit comes to.
-std::string judgement_text(const Comparison& comparison, Judgement judgement) {
-  if (judgement == Judgement::worse) return "beyond the limit";
-  if (judgement == Judgement::within) return "within the limit";
-  if (comparison.configurations == 0)
-    return "cannot tell: no configuration has this number on both sides";
-  if (!comparison.half_width)
-    return "cannot tell: this needs repeated runs on both sides, or several configurations";
-  return "cannot tell: the 95 % interval contains the limit";
-}
-
-/// Of a quantity without a limit, as one would say it.
-std::string sentence_of(const Comparison& comparison, std::string_view what) {
-  if (!comparison.change_percent)
-    return fmt::format("The two sides have no configuration in common whose {} is known.", what);
-  const std::string change = report::change_text(comparison, what);
-  if (report::is_beyond_chance(comparison)) return fmt::format("The second {}.", change);
-  if (comparison.half_width)
-    return fmt::format("No difference in {} beyond chance: the second {}.", what, change);
-  return fmt::format(
-      "The second {}; how much of that is chance, only repeated runs on both sides can tell.",
-      change);
-}
-
-std::string_view word_of(Judgement judgement) {
-  if (judgement == Judgement::worse) return "worse";
-  return judgement == Judgement::within ? "within" : "unknown";
-}
-
-/// What was asked of a quantity, with the answer.
-struct ConditionAnswer {
-  std::string of;  ///< the limit as it was given, else the quantity
-  Comparison found;
-  Judgement judgement;
-};
-
-int status_of(const std::vector<ConditionAnswer>& answers) {
-  int status = launch::done;
-  for (const ConditionAnswer& answer : answers) {
-    if (answer.judgement == Judgement::worse) return launch::worse;
-    if (answer.judgement == Judgement::unknown) status = launch::cannot_tell;
-  }
-  return status;
-}
-
-/// docs/compare.schema.json.
-void tell_programs(const std::vector<Comparison>& all, const std::vector<ConditionAnswer>& answers,
-                   const std::string& basis) {
-  using Json = nlohmann::ordered_json;
-  Json quantities = Json::array(), judgements = Json::array();
-  for (const Comparison& each : all)
-    quantities.push_back({{"quantity", each.quantity},
-                          {"configurations", each.configurations},
-                          {"repeats", each.repeats},
-                          {"change_percent", each.change_percent},
-                          {"half_width_95_percent", each.half_width}});
-  for (const ConditionAnswer& answer : answers)
-    judgements.push_back({{"of", answer.of}, {"judgement", word_of(answer.judgement)}});
-  Json told = {{"format", "parajoule comparison"},
-               {"version", 1},
-               {"quantities", std::move(quantities)},
-               {"judgements", std::move(judgements)},
-               {"status", status_of(answers)}};
-  if (!basis.empty()) told["basis"] = basis;
-  std::cout << terminal::json_text(told, 1);
-}
-
-void tell_people(const std::vector<Comparison>& all, const std::vector<ConditionAnswer>& answers,
-                 bool limited) {
-  terminal::Table table({{"quantity"},
-                         {"configurations", terminal::Table::Align::right},
-                         {"repeats", terminal::Table::Align::right},
-                         {"change from first to second", terminal::Table::Align::right}});
-  for (const Comparison& each : all)
-    table.add({each.quantity, std::to_string(each.configurations), std::to_string(each.repeats),
-               report::change_text(each)});
-  if (!limited) {
-    const bool energy = all[0].change_percent || !all[1].change_percent;
-    std::cout << sentence_of(energy ? all[0] : all[1], energy ? "energy" : "time") << "\n\n";
-  }
-  std::cout << table.text(terminal::look_of(STDOUT_FILENO));
-  if (!limited) return;
-  for (const ConditionAnswer& answer : answers)
-    std::cout << fmt::format("{}: {}\n", answer.of, judgement_text(answer.found, answer.judgement));
-}
-
-/// Prints what differs, with intervals, then a line on each limit. Either side is a record, an id,
-/// a folder of records or a CSV of runs. Gives 0 if no limit is passed, 1 if one surely is, 7 if it
-/// cannot be told; where no limit is set, of more energy. Throws Error{usage, input} for what is
-/// none of those.
-int compare(const Arguments& arguments) {
-  const std::vector<std::string>& limits = arguments.limits;
-  std::vector<report::Limit> asked;
-  for (const std::string& text : limits) asked.push_back(report::limit_of(text));
-  std::vector<report::SimulatedRun> simulated;
-  const auto first = side_of(arguments.records, arguments.sides.at(0), simulated);
-  const auto second = side_of(arguments.records, arguments.sides.at(1), simulated);
-  std::string basis = simulated.empty() ? "" : report::basis_text(simulated);
-  if ((first.front().label == "simulated") != (second.front().label == "simulated"))
-    basis = "Only one side is simulated, and simulated runs are not compared with real ones.";
-  std::vector<Comparison> all;
-  for (const std::string_view name : report::compared_quantities())
-    all.push_back(report::compared(first, second, name));
-  std::vector<ConditionAnswer> answers;
-  for (std::size_t i = 0; i < asked.size(); ++i) {
-    const Comparison found = report::compared(first, second, asked[i].quantity);
-    answers.push_back({limits[i], found, report::judged(found, asked[i])});
-  }
-  if (asked.empty()) answers.push_back({all[0].quantity, all[0], report::judged(all[0])});
-  if (arguments.json)
-    tell_programs(all, answers, basis);
-  else
-    tell_people(all, answers, !limits.empty());
-  if (!arguments.json && !basis.empty()) std::cout << summary::indented(basis, 0);
-  return status_of(answers);
-}
-
-// The subcommands.
 
 /// Of the terminal that is written to.
 std::size_t own_columns() {
@@ -397,20 +236,6 @@ void add_watch_options(CLI::App& watching, Arguments& arguments, const std::stri
   watching.add_flag("--once", arguments.watch.once, "print the whole view once, also in a pipe");
 }
 
-void add_compare_options(CLI::App& comparing, Arguments& arguments) {
-  add_typed(comparing, "sides", arguments.sides, "FIRST SECOND",
-            "records, ids, folders of records, CSV of runs")
-      ->required()
-      ->expected(2);
-  add_typed(comparing, "--fail-if", arguments.limits, "LIMIT",
-            "a limit, \"energy_joules>+3%\": exit status 1 if it is exceeded, 7 if the runs "
-            "cannot tell; may be repeated")
-      ->expected(1)
-      ->take_all();
-  comparing.add_flag("--json", arguments.json,
-                     "print JSON, for programs: docs/compare.schema.json");
-}
-
 void add_join_options(CLI::App& joining, Arguments& arguments, const std::string& which) {
   add_typed(joining, "run", arguments.run, "RUN", which);
   add_typed(joining, "--wall", arguments.wall, "FILE",
@@ -422,6 +247,12 @@ void add_join_options(CLI::App& joining, Arguments& arguments, const std::string
 }
 
 }  // namespace
+
+std::filesystem::path named_record(const std::string& records, const std::string& word) {
+  return store::find_record(store::records_folder(records), word, [](const std::string& why) {
+    std::cerr << fmt::format("parajoule: {}; using the record before it\n", terminal::shown(why));
+  });
+}
 
 void add_runs(CLI::App& app, Chosen& chosen) {
   CLI::App* runs =
@@ -470,9 +301,7 @@ void add_runs(CLI::App& app, Chosen& chosen) {
       *add("join", "add to a record what a wall meter or Slurm counted meanwhile", join_later),
       *arguments, which);
 
-  add_compare_options(
-      *add("compare", "compare two sets of runs: is the second worse than the first?", compare),
-      *arguments);
+  add_runs_compare(*runs, chosen);
 
   CLI::App* merging = add("merge", "merge the records of a job's nodes into one", merge_records);
   add_typed(*merging, "files", arguments->files, "FILE...",
