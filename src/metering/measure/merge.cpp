@@ -12,6 +12,7 @@
 #include "metering/store/database.h"
 #include "metering/store/file_name.h"
 #include "metering/store/folder.h"
+#include "metering/store/found_run.h"
 #include "metering/store/insert.h"
 #include "metering/store/schema.h"
 
@@ -68,18 +69,21 @@ bool name_it(const path& file, const path& name) {
                                                           name.string(), std::strerror(code)));
 }
 
-/// An earlier merge of fewer nodes may have settings or readings that were added later, so it is
-/// kept under a name that is no record's.
-void set_incomplete_merge_aside(const store::Reader& whole, const path& folder) {
+/// Returns whether the folder has a merge of all nodes. One of fewer nodes may have settings or
+/// readings that were added later, so it is kept under a name that is no record's.
+bool keep_only_complete_merge(const store::Reader& whole, const path& folder) {
+  bool has_complete_merge = false;
   for (const path& file : store::records_in(folder)) {
-    if (!file.stem().string().ends_with("-" + whole.run().id)) continue;
+    if (store::id_of(file) != whole.run().id) continue;
     const auto merged = merged_parts_of(store::Reader(file));
-    if (merged && *merged < whole.contents().files().size())
-      if (rename(file.c_str(), (file.string() + ".incomplete").c_str()) != 0)
-        throw base::Error(
-            base::Fault::environment,
-            fmt::format("cannot replace the record '{}': {}", file.string(), std::strerror(errno)));
+    if (!merged) continue;
+    if (*merged >= whole.contents().files().size())
+      has_complete_merge = true;
+    else if (rename(file.c_str(), (file.string() + ".incomplete").c_str()) != 0)
+      throw base::Error(base::Fault::environment, fmt::format("cannot replace the record '{}': {}",
+                                                              file.string(), std::strerror(errno)));
   }
+  return has_complete_merge;
 }
 
 }  // namespace
@@ -101,13 +105,14 @@ std::optional<path> merge(std::span<const path> files, const path& folder) {
   draft += fmt::format(".{}.{}", store::random_id(), getpid());
   try {
     write_merged(whole, draft);
-    set_incomplete_merge_aside(whole, folder);
+    if (!keep_only_complete_merge(whole, folder))
+      return name_it(draft, name) ? std::optional(name) : std::nullopt;
   } catch (...) {
     unlink(draft.c_str());
     throw;
   }
-  if (!name_it(draft, name)) return {};
-  return name;
+  unlink(draft.c_str());
+  return {};
 }
 
 }  // namespace parajoule::measure

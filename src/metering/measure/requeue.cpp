@@ -8,11 +8,12 @@
 
 #include "base/error.h"
 #include "base/parse.h"
+#include "base/secrets.h"
 #include "metering/measure/job.h"
 #include "metering/measure/joined_record.h"
 #include "metering/measure/roll_call.h"
 #include "metering/store/contents.h"
-#include "metering/store/file_name.h"
+#include "metering/store/found_run.h"
 #include "metering/store/open_record.h"
 #include "metering/store/settings.h"
 
@@ -45,11 +46,11 @@ std::optional<store::RunFile> latest_of_name(const path& folder, const std::stri
       break;
     try {
       const store::Reader record(run.file);
-      if (store::file_name("", record.run().name, "") != store::file_name("", name, "")) continue;
+      if (record.run().name != name) continue;
       for (const store::Setting& link : record.contents().peek_settings(std::array{continues_key}))
         continued.insert(link.value);
     } catch (const base::Error&) {
-      if (store::is_part(run.file)) continue;  // Its name is unknown.
+      if (!store::NameInFile(name).is_in(run.file)) continue;  // Its name is unknown.
     }
     latest.push_back(run);
   }
@@ -58,13 +59,18 @@ std::optional<store::RunFile> latest_of_name(const path& folder, const std::stri
   return last == latest.end() ? std::nullopt : std::optional(*last);
 }
 
-/// Readers will look for the run by its id, in the same folder.
+/// Readers will look for the run by its id, in the same folder. The beginning of an id is not
+/// enough, because it may be the name of a job that has no run yet.
 store::RunFile run_named_by(const path& folder, const std::string& word) {
-  const std::string name = store::find_record(folder, word).stem();
-  const std::string id = name.substr(name.rfind('-') + 1);
-  const path record = store::find_record(folder, id);
-  const std::vector<path> parts = store::parts_of(record);
-  return {id, parts.empty() ? record : parts.front(), 0};
+  const std::string id = word == "last"          ? store::id_of(store::find_record(folder, word))
+                         : word.ends_with(".db") ? store::id_of(word)
+                                                 : word;
+  const auto run = store::run_with_id(folder, id);
+  if (!run)
+    throw base::Error(
+        base::Fault::usage,
+        fmt::format("no run in the folder '{}' has the name or id '{}'", folder.string(), word));
+  return {id, run->is_unmerged ? run->parts.front() : run->file, 0};
 }
 
 /// Returns the id that a step of this Slurm job had after so many restarts.
@@ -134,7 +140,9 @@ std::optional<std::string> run_before_requeue(const store::Record::Options& reco
 
 EarlierRun run_to_continue(const path& folder, const std::string& wanted,
                            const std::string& own_id) {
-  const auto of_name = wanted == "last" ? std::nullopt : latest_of_name(folder, wanted, own_id);
+  const auto of_name = wanted == "last"
+                           ? std::nullopt
+                           : latest_of_name(folder, base::without_secrets(wanted), own_id);
   const store::RunFile run = of_name ? *of_name : run_named_by(folder, wanted);
   if (run.id == own_id)
     throw base::Error(base::Fault::usage, fmt::format("'{}' is this run itself", wanted));

@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/error.h"
 #include "metering/measure/job.h"
 #include "metering/testing/test_record.h"
 
@@ -65,6 +66,48 @@ TEST_F(RequeueOfManyNodes, ContinuesTheLastOfEqualSteps) {
   finished_step(0, "train");
   const std::string last = finished_step(1, "train");
   EXPECT_EQ(continued_by(0, "train"), last);
+}
+
+class Continues : public testing::Test {
+ protected:
+  std::string finished_run(const std::string& name) {
+    store::Record::Options options = store::options_in(folder_);
+    options.name = name;
+    options.kind = store::Kind::measure;
+    store::Record record(options);
+    record.finish(store::State::done);
+    last_file_ = record.path();
+    return record.id();
+  }
+
+  std::string continued(const std::string& wanted) const {
+    return run_to_continue(folder_.path(), wanted, "").id;
+  }
+
+  store::TemporaryFolder folder_;
+  std::filesystem::path last_file_;
+};
+
+TEST_F(Continues, OnlyARunOfExactlyThatName) {
+  const std::string stem(70, 'x');
+  for (const auto& [one, other] :
+       {std::pair<std::string, std::string>(stem + "1e-5", stem + "2e-5"),
+        {"基线", "改进"},
+        {"org_model", "org/model"}}) {
+    const std::string first = finished_run(one);
+    EXPECT_THROW(continued(other), base::Error);
+    const std::string second = finished_run(other);
+    EXPECT_EQ(continued(one), first);
+    EXPECT_EQ(continued(other), second);
+  }
+}
+
+TEST_F(Continues, AWholeIdButNotItsBeginning) {
+  const std::string id = finished_run("pretraining");
+  EXPECT_EQ(continued(id), id);
+  EXPECT_EQ(continued("last"), id);
+  EXPECT_EQ(continued(last_file_), id);
+  EXPECT_THROW(continued(id.substr(0, 3)), base::Error);
 }
 
 }  // namespace parajoule::measure::requeue_test

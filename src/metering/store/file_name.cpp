@@ -12,6 +12,7 @@
 
 #include "base/environment.h"
 #include "base/error.h"
+#include "base/fnv.h"
 
 namespace parajoule::store {
 
@@ -56,6 +57,7 @@ std::string file_name(std::string_view started_utc, std::string_view name, std::
                        c == '-' || c == '_' || c == '.';
     plain_name += plain ? c : '_';
   }
+  if (plain_name != name) plain_name += fmt::format("+{:08x}", base::fnv1a(name) & 0xffffffff);
   std::string start;
   for (const char c : started_utc.substr(0, started_utc.find('.')))
     if (c != '-' && c != ':') start += c;

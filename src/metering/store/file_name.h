@@ -22,7 +22,7 @@ std::string written_utc(std::chrono::system_clock::time_point moment);
 /// Seconds since 1970 of such a text; 0 of anything else.
 double seconds_of_utc(const std::string& utc);
 
-/// `<start>-<name>-<id>.db`: names that sort by their start and survive every file system.
+/// `<start>-<name>-<id>.db`, which sorts by the start. A name that is cut or changed gets `+HASH`.
 std::string file_name(std::string_view started_utc, std::string_view name, std::string_view id);
 
 /// The folder, made if it is not there, as an absolute path without links.

@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <utility>
 
 #include <dirent.h>
@@ -15,7 +16,9 @@
 
 #include "base/environment.h"
 #include "base/error.h"
+#include "base/secrets.h"
 #include "metering/store/file_name.h"
+#include "metering/store/found_run.h"
 
 namespace parajoule::store {
 namespace {
@@ -74,34 +77,23 @@ Listing complete_listing_of(const path& folder) {
   return listing;
 }
 
-std::vector<path> records_among(const Listing& listing, const path& folder) {
-  std::vector<path> files;
-  for (const std::string& name : listing.records) files.push_back(folder / name);
-  std::ranges::sort(files, std::ranges::greater(), &path::filename);
-  return files;
+/// `path::filename` would allocate in each comparison of a sort.
+std::string_view name_of(const path& file) {
+  const std::string_view whole = file.native();
+  return whole.substr(whole.rfind('/') + 1);
 }
 
-// Of `<start>-<name>-<id>.db`; of a file with another name, its name.
-std::string id_of(const path& file) {
-  const std::string stem = file.stem();
+std::string_view id_in(std::string_view name) {
+  const std::string_view stem = name.substr(0, name.rfind('.'));
   return stem.substr(stem.rfind('-') + 1);
 }
 
-bool is_called(const path& file, std::string_view name) {
-  const auto without_start = [](const std::string& whole) {
-    return whole.substr(std::min(whole.find('-'), whole.size()));
-  };
-  return !name.empty() &&
-         without_start(file.filename()) == without_start(file_name("", name, id_of(file)));
-}
+std::string_view second_in(std::string_view name) { return name.substr(0, name.find('-')); }
 
-/// Returns seconds since 1970, or 0 for a name of another form.
-double start_in_name(const path& file) {
-  const std::string name = file.filename();
-  constexpr std::size_t length = 15;  // 20251130T101112
-  if (name.size() < length) return 0;
-  return seconds_of_utc(fmt::format("{}-{}-{}:{}:{}", name.substr(0, 4), name.substr(4, 2),
-                                    name.substr(6, 5), name.substr(11, 2), name.substr(13, 2)));
+/// Returns what stands between the start and the id.
+std::string_view run_name_in(std::string_view name) {
+  const std::size_t first = name.find('-'), last = name.rfind('-');
+  return first < last ? name.substr(first + 1, last - first - 1) : std::string_view();
 }
 
 std::vector<path> in_folder(const path& folder, const std::vector<std::string>& names) {
@@ -123,56 +115,126 @@ std::optional<Run> header_of_parts(const std::vector<path>& parts) {
   return misnamed;
 }
 
-Run header_of(const path& file) {
-  const auto run = header_of_parts(parts_of(file));
-  return run ? *run : Reader(file).run();
+std::vector<path> sorted_parts(const path& folder, std::vector<std::string> names) {
+  std::ranges::sort(names, comes_before);
+  return in_folder(folder, names);
 }
 
-/// File names tell the start to the second; of those that share one the records know more.
-void sort_newest_first(std::vector<path>& files) {
-  const auto second = [](const path& file) {
-    const std::string name = file.filename();
-    return name.substr(0, name.find('-'));
-  };
-  const auto start = [](const path& file) {
-    try {
-      return header_of(file).started_utc;
-    } catch (const base::Error& error) {
-      if (error.fault == base::Fault::bug) throw;
-      return std::string();  // whoever reads it says why it cannot be read
-    }
-  };
-  std::ranges::sort(files, std::ranges::greater(), &path::filename);
-  for (auto begin = files.begin(); begin != files.end();) {
-    const std::string same = second(*begin);
-    const auto end =
-        std::find_if(begin, files.end(), [&](const path& file) { return second(file) != same; });
-    if (end - begin > 1 && same != second(file_name(unknown_start, "", ""))) {
-      std::vector<std::pair<std::string, path>> starts;
-      for (auto file = begin; file != end; ++file) starts.emplace_back(start(*file), *file);
-      std::ranges::stable_sort(starts, std::ranges::greater(),
-                               &std::pair<std::string, path>::first);
-      std::ranges::transform(starts, begin, &std::pair<std::string, path>::second);
-    }
-    begin = end;
+std::optional<FoundRun> unmerged_run(const path& folder, const std::string& id,
+                                     std::vector<std::string> names) {
+  std::vector<path> parts = sorted_parts(folder, std::move(names));
+  const auto run = header_of_parts(parts);
+  if (!run) return {};
+  return FoundRun{.file = folder / file_name(run->started_utc, run->name, id),
+                  .parts = std::move(parts),
+                  .is_unmerged = true};
+}
+
+void sort_by_names(std::vector<FoundRun>& runs) {
+  std::ranges::sort(runs, std::ranges::greater(),
+                    [](const FoundRun& run) { return name_of(run.file); });
+}
+
+std::vector<FoundRun> unsorted_runs_in(const path& folder) {
+  Listing listing = complete_listing_of(folder);
+  std::vector<FoundRun> runs;
+  runs.reserve(listing.records.size());
+  for (const std::string& name : listing.records) {
+    runs.push_back({folder / name});
+    if (const auto parts = listing.parts.extract(std::string(id_in(name))))
+      runs.back().parts = sorted_parts(folder, std::move(parts.mapped()));
   }
+  for (auto& [id, names] : listing.parts)
+    if (auto run = unmerged_run(folder, id, std::move(names))) runs.push_back(*std::move(run));
+  return runs;
+}
+
+std::vector<path> files_of(std::vector<FoundRun> runs) {
+  std::vector<path> files;
+  files.reserve(runs.size());
+  for (FoundRun& run : runs) files.push_back(std::move(run.file));
+  return files;
+}
+
+Run header_of(const FoundRun& run) {
+  const auto header = run.is_unmerged ? header_of_parts(run.parts) : std::nullopt;
+  return header ? *header : Reader(run.file).run();
+}
+
+/// Whoever reads a record that has no header says what is wrong with it.
+std::optional<Run> header_if_readable(const FoundRun& run) try {
+  return header_of(run);
+} catch (const base::Error& error) {
+  if (error.fault == base::Fault::bug) throw;
+  return {};
+}
+
+/// File names tell the start to the second; of runs that share one, the records know more. This
+/// sorts those of the first second, and returns their number.
+std::size_t sort_first_second(std::span<FoundRun> runs) {
+  const std::string second(second_in(name_of(runs.front().file)));
+  const auto later = std::ranges::find_if(
+      runs, [&](const FoundRun& run) { return second_in(name_of(run.file)) != second; });
+  const std::span same(runs.begin(), later);
+  if (same.size() == 1 || second == second_in(file_name(unknown_start, "", ""))) return same.size();
+  std::multimap<std::string, FoundRun, std::greater<>> by_start;
+  for (FoundRun& run : same) {
+    const auto header = header_if_readable(run);
+    by_start.emplace(header ? header->started_utc : "", std::move(run));
+  }
+  for (auto place = same.begin(); auto& [start, run] : by_start) *place++ = std::move(run);
+  return same.size();
+}
+
+/// Returns the newest run that is wanted. No record of an earlier second is opened.
+std::optional<path> newest_of(std::span<FoundRun> runs,
+                              const std::function<bool(const FoundRun&)>& is_wanted) {
+  while (!runs.empty()) {
+    const std::span second = runs.first(sort_first_second(runs));
+    if (const auto found = std::ranges::find_if(second, is_wanted); found != second.end())
+      return found->file;
+    runs = runs.subspan(second.size());
+  }
+  return {};
 }
 
 /// The first one if none can be read: whoever reads it says why.
-path last_readable(const std::vector<path>& files,
+path last_readable(std::span<FoundRun> runs,
                    const std::function<void(const std::string& why)>& passed_over) {
   std::vector<std::string> wrong;
-  for (const path& file : files) {
+  const auto found = newest_of(runs, [&](const FoundRun& run) {
     try {
-      header_of(file);
-      if (passed_over) std::ranges::for_each(wrong, passed_over);
-      return file;
+      header_of(run);
+      return true;
     } catch (const base::Error& error) {
       if (error.fault == base::Fault::bug) throw;
       wrong.emplace_back(error.what());
+      return false;
     }
-  }
-  return files.front();
+  });
+  if (found && passed_over) std::ranges::for_each(wrong, passed_over);
+  return found.value_or(runs.front().file);
+}
+
+std::optional<path> last_of_name(std::span<const FoundRun> runs, std::string_view name) {
+  const NameInFile in_file(name);
+  std::vector<FoundRun> candidates;
+  for (const FoundRun& run : runs)
+    if (in_file.may_be_in(run.file)) candidates.push_back(run);
+  const std::string stored_name = base::without_secrets(name);
+  return newest_of(candidates, [&](const FoundRun& run) {
+    const auto header = header_if_readable(run);
+    return header ? header->name == stored_name : in_file.is_in(run.file);
+  });
+}
+
+/// A name may look like a path, as `meta-llama/Llama-3` does. Whoever reads a path that is neither
+/// says so.
+path file_or_last_of_name(const path& folder, std::string_view wanted) {
+  std::error_code unknown;
+  if (std::filesystem::is_regular_file(wanted, unknown) || listing_of(folder).failure)
+    return wanted;
+  return last_of_name(found_runs(folder), wanted).value_or(wanted);
 }
 
 [[noreturn]] void none(const path& folder, std::string_view wanted) {
@@ -187,14 +249,33 @@ bool is_part(const path& file) { return !number_of_part(file.filename().native()
 
 bool is_misnamed(const path& part, const Run& run) { return part.stem().stem() != run.id; }
 
+std::string id_of(const path& file) { return std::string(id_in(name_of(file))); }
+
+double start_in_name(const path& file) {
+  const std::string_view name = name_of(file);
+  constexpr std::size_t length = 15;  // 20251130T101112
+  if (name.size() < length) return 0;
+  return seconds_of_utc(fmt::format("{}-{}-{}:{}:{}", name.substr(0, 4), name.substr(4, 2),
+                                    name.substr(6, 5), name.substr(11, 2), name.substr(13, 2)));
+}
+
+NameInFile::NameInFile(std::string_view name) : text_(run_name_in(file_name("", name, ""))) {}
+
+bool NameInFile::is_in(const path& file) const { return run_name_in(name_of(file)) == text_; }
+
+bool NameInFile::may_be_in(const path& file) const {
+  return is_in(file) ||
+         run_name_in(name_of(file)) == std::string_view(text_).substr(0, text_.find('+'));
+}
+
 std::vector<path> records_in(const path& folder) {
-  return records_among(complete_listing_of(folder), folder);
+  std::vector<std::string> names = complete_listing_of(folder).records;
+  std::ranges::sort(names, std::ranges::greater());
+  return in_folder(folder, names);
 }
 
 std::vector<path> parts_in(const path& folder, const std::string& id) {
-  std::vector<std::string> names = std::move(listing_of(folder).parts[id]);
-  std::ranges::sort(names, comes_before);
-  return in_folder(folder, names);
+  return sorted_parts(folder, std::move(listing_of(folder).parts[id]));
 }
 
 std::vector<path> parts_of(const path& record) {
@@ -203,24 +284,28 @@ std::vector<path> parts_of(const path& record) {
 }
 
 std::vector<path> runs_in(const path& folder) {
+  std::vector<FoundRun> runs = unsorted_runs_in(folder);
+  sort_by_names(runs);
+  return files_of(std::move(runs));
+}
+
+std::optional<FoundRun> run_with_id(const path& folder, const std::string& id) {
   Listing listing = complete_listing_of(folder);
-  std::vector<path> files = records_among(listing, folder);
-  for (const path& file : files) listing.parts.erase(id_of(file));
-  for (auto& [id, names] : listing.parts) {
-    std::ranges::sort(names, comes_before);
-    if (const auto run = header_of_parts(in_folder(folder, names)))
-      files.push_back(folder / file_name(run->started_utc, run->name, id));
-  }
-  std::ranges::sort(files, std::ranges::greater(), &path::filename);
-  return files;
+  std::vector<std::string> parts = std::move(listing.parts[id]);
+  std::erase_if(listing.records, [&](const std::string& name) { return id_in(name) != id; });
+  if (listing.records.empty()) return unmerged_run(folder, id, std::move(parts));
+  return FoundRun{folder / std::ranges::max(listing.records),
+                  sorted_parts(folder, std::move(parts))};
 }
 
 std::vector<RunFile> one_file_of_each_run(const path& folder, std::string_view name) {
   Listing listing = complete_listing_of(folder);
+  std::ranges::sort(listing.records, std::ranges::greater());
+  const NameInFile in_file(name);
   std::vector<RunFile> runs;
-  for (const path& file : records_among(listing, folder)) {
+  for (const path& file : in_folder(folder, listing.records)) {
     listing.parts.erase(id_of(file));
-    if (is_called(file, name)) runs.push_back({id_of(file), file, start_in_name(file)});
+    if (in_file.may_be_in(file)) runs.push_back({id_of(file), file, start_in_name(file)});
   }
   for (const auto& [id, names] : listing.parts) {
     const path first = folder / std::ranges::min(names, comes_before);
@@ -233,43 +318,49 @@ std::vector<RunFile> one_file_of_each_run(const path& folder, std::string_view n
 }
 
 path run_of_part(const path& file) {
-  if (is_part(file))
-    for (const path& run : runs_in(file.has_parent_path() ? file.parent_path() : "."))
-      if (id_of(run) == file.stem().stem() && parts_of(run).size() > 1) return run;
-  return file;
+  if (!is_part(file)) return file;
+  const auto run =
+      run_with_id(file.has_parent_path() ? file.parent_path() : ".", file.stem().stem());
+  return run && run->is_unmerged && run->parts.size() > 1 ? run->file : file;
+}
+
+std::vector<FoundRun> found_runs(const path& folder) {
+  std::vector<FoundRun> runs = unsorted_runs_in(folder);
+  std::error_code failed;
+  for (const auto& run : std::filesystem::directory_iterator(folder / "runs", failed))
+    if (run.is_directory(failed) && digits(run.path().filename().native()))
+      for (path& file : records_in(run.path())) runs.push_back({std::move(file)});
+  sort_by_names(runs);
+  return runs;
 }
 
 std::vector<path> records_of_all(const path& folder) {
-  std::vector<path> files = runs_in(folder);
-  std::error_code failed;
-  for (const auto& run : std::filesystem::directory_iterator(folder / "runs", failed)) {
-    if (!run.is_directory(failed) || !digits(run.path().filename().native())) continue;
-    const std::vector<path> own = records_in(run.path());
-    files.insert(files.end(), own.begin(), own.end());
-  }
-  sort_newest_first(files);
-  return files;
+  std::vector<FoundRun> runs = found_runs(folder);
+  for (std::span rest(runs); !rest.empty();) rest = rest.subspan(sort_first_second(rest));
+  return files_of(std::move(runs));
 }
 
 path find_record(const path& folder, std::string_view wanted,
                  const std::function<void(const std::string& why)>& passed_over) {
-  const bool is_path = wanted.find('/') != wanted.npos || wanted.ends_with(".db");
-  if (is_path) return wanted;
-  const std::vector<path> files = records_of_all(folder);
-  if (files.empty())
+  if (wanted.find('/') != wanted.npos || wanted.ends_with(".db"))
+    return file_or_last_of_name(folder, wanted);
+  if (wanted != "last")
+    if (const auto run = run_with_id(folder, std::string(wanted))) return run->file;
+  std::vector<FoundRun> runs = found_runs(folder);
+  if (runs.empty())
     throw base::Error(base::Fault::usage,
                       fmt::format("there are no records in the folder '{}'; --records and "
                                   "PARAJOULE_RECORDS name another folder",
                                   folder.string()));
-  if (wanted == "last") return last_readable(files, passed_over);
+  if (wanted == "last") return last_readable(runs, passed_over);
+  if (wanted.empty()) none(folder, wanted);
   std::vector<path> found;
-  for (const path& file : files) {
-    const std::string id = id_of(file);
-    if (id == wanted) return file;
-    if (!wanted.empty() && id.starts_with(wanted)) found.push_back(file);
+  for (const FoundRun& run : runs) {
+    const std::string_view id = id_in(name_of(run.file));
+    if (id == wanted) return run.file;
+    if (id.starts_with(wanted)) found.push_back(run.file);
   }
-  for (const path& file : files)
-    if (is_called(file, wanted)) return file;
+  if (const auto file = last_of_name(runs, wanted)) return *file;
   if (found.empty()) none(folder, wanted);
   if (found.size() == 1) return found.front();
   std::vector<std::string> ids;

@@ -55,9 +55,9 @@ std::filesystem::path run_of_part(const std::filesystem::path& file);
 std::vector<std::filesystem::path> records_of_all(const std::filesystem::path& folder);
 
 /// The record that `wanted` names: the path of a file; else, of those of `folder`, the one with
-/// this id, the last one of this name, or the one with the only id that begins so; or `last`, the
-/// one that was started last and can be read: `passed_over` is told what is wrong with those that
-/// began later. Throws Error{usage} in one line if there is none, or more than one.
+/// this id, the last one of exactly this name, or the one with the only id that begins so; or
+/// `last`, the one that was started last and can be read: `passed_over` is told what is wrong with
+/// those that began later. Throws Error{usage} in one line if there is none, or more than one.
 std::filesystem::path find_record(
     const std::filesystem::path& folder, std::string_view wanted,
     const std::function<void(const std::string& why)>& passed_over = {});

@@ -9,6 +9,7 @@
 #include <gtest/gtest.h>
 
 #include "base/error.h"
+#include "metering/store/found_run.h"
 #include "metering/store/record.h"
 #include "metering/testing/test_record.h"
 
@@ -33,6 +34,16 @@ class Folder : public testing::Test {
       return error.what();
     }
   }
+  /// Each record begins a second after the one before.
+  std::filesystem::path record_of(const std::string& name) {
+    Record::Options options = options_in(folder_);
+    options.name = name;
+    options.started_utc = fmt::format("2026-01-01T00:00:{:02}.000Z", records_++);
+    Record record(options);
+    record.finish(State::done);
+    return record.path();
+  }
+  int records_ = 0;
   const TemporaryFolder folder_;
   const std::filesystem::path first_ = put("20251130T101112Z-mlp-abcdefgh.db");
   const std::filesystem::path third_ = put("20251201T000000Z-a-run-of-mine-abxyzzzz.db");
@@ -91,11 +102,49 @@ TEST_F(Folder, FindsARecordByItsIdOrItsBeginning) {
 TEST_F(Folder, FindsTheLastRecordOfAName) {
   EXPECT_EQ(said_of("resnet-50"), second_);
   EXPECT_EQ(said_of("a-run-of-mine"), third_);
-  const auto blanks = put("20251129T000000Z-my_run-cdefghij.db");
-  EXPECT_EQ(said_of("my run"), blanks);
   const auto again = put("20251202T000000Z-mlp-bcdefghi.db");
   EXPECT_EQ(said_of("mlp"), again);
   EXPECT_EQ(said_of("abcdefgh"), first_);
+}
+
+const std::vector<std::string> similar_names = {std::string(70, 'x') + "1e-5",
+                                                std::string(70, 'x') + "2e-5",
+                                                std::string(60, 'x'),
+                                                "基线",
+                                                "改进",
+                                                "my run",
+                                                "my_run",
+                                                "my/run",
+                                                "my+run",
+                                                "runs.db"};
+
+TEST_F(Folder, TellsSimilarNamesApart) {
+  std::vector<std::filesystem::path> files;
+  for (const std::string& name : similar_names) files.push_back(record_of(name));
+  for (std::size_t i = 0; i < files.size(); ++i) {
+    EXPECT_EQ(said_of(similar_names[i]), files[i]);
+    EXPECT_TRUE(NameInFile(similar_names[i]).is_in(files[i]));
+  }
+  EXPECT_FALSE(NameInFile(similar_names[0]).may_be_in(files[1]));
+  EXPECT_THAT(said_of("my:run"), HasSubstr("there is no record 'my:run'"));
+}
+
+TEST_F(Folder, TellsSimilarNamesApartInFilesWithoutAHash) {
+  std::vector<std::filesystem::path> files;
+  for (const std::string& name : similar_names) {
+    const std::filesystem::path file = record_of(name);
+    std::string bare = file.filename();
+    if (const std::size_t hash = bare.find('+'); hash != bare.npos)
+      bare.erase(hash, bare.rfind('-') - hash);
+    std::filesystem::rename(file, files.emplace_back(folder_.path() / bare));
+  }
+  put("20270101T000000Z-______-damagedx.db");
+  for (std::size_t i = 0; i < files.size(); ++i) EXPECT_EQ(said_of(similar_names[i]), files[i]);
+}
+
+TEST_F(Folder, PrefersANameToTheBeginningOfAnId) {
+  const auto named = record_of("qrs");
+  EXPECT_EQ(said_of("qrs"), named);
 }
 
 TEST_F(Folder, TakesAPathAsItIs) {

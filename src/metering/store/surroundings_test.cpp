@@ -112,7 +112,8 @@ TEST(Id, IsEightLettersThatDiffer) {
 TEST(FileName, SortsByTheStartAndHoldsNoPath) {
   const std::string start = "2025-11-30T10:11:12.123Z";
   EXPECT_EQ(file_name(start, "resnet-50", "abcdefgh"), "20251130T101112Z-resnet-50-abcdefgh.db");
-  EXPECT_EQ(file_name(start, "../a b\n\xff", "abcdefgh"), "20251130T101112Z-.._a_b__-abcdefgh.db");
+  EXPECT_EQ(file_name(start, "../a b\n\xff", "abcdefgh"),
+            "20251130T101112Z-.._a_b__+9f5c61b8-abcdefgh.db");
   EXPECT_EQ(file_name(start, "", "abcdefgh"), "20251130T101112Z-run-abcdefgh.db");
   EXPECT_LT(file_name(start, std::string(5000, 'x'), "abcdefgh").size(), 100u);
 }
