@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "metering/measure/job.h"
 #include "metering/measure/join.h"
+#include "metering/measure/provenance_search.h"
 #include "metering/measure/requeue.h"
 #include "metering/measure/rows.h"
 #include "metering/measure/slurm_energy.h"
@@ -30,6 +31,7 @@ constexpr int own_node = 0;  // a record of several nodes is merged of those of 
 
 NodeMeter::NodeMeter(Options options)
     : wall_(std::move(options.wall)),
+      is_first_node_(!options.record.part || options.record.part->node == 0),
       intake_{.given = per_step_in(options.settings),
               .expects_ranks = store::find(options.settings, "torch").has_value()} {
   // A counter that stands still is waited for, and a disk too: both at once.
@@ -155,10 +157,24 @@ void NodeMeter::add(store::Setting setting) {
   attempt([&] { record_->add(std::move(setting)); });
 }
 
+// The search for the provenance begins only now, so that git is not in the idle power.
 void NodeMeter::follow(const lines::RegionFiles& regions) {
-  if (regions.folder().empty())
-    return note(store::Severity::warning,
-                "regions are not recorded, because there is no folder for them");
+  using Node = ProvenanceSearch::Node;
+  const auto provenance =
+      std::make_shared<ProvenanceSearch>(environment, is_first_node_ ? Node::first : Node::further);
+  record_->collect_from(
+      [&record = *record_, intake = intake_of(regions), provenance](bool is_last) {
+        auto rows = intake ? intake->collect(record.now(), is_last) : store::Record::Collected();
+        std::ranges::move(provenance->collect(is_last), std::back_inserter(rows.settings));
+        return rows;
+      });
+}
+
+std::shared_ptr<Intake> NodeMeter::intake_of(const lines::RegionFiles& regions) {
+  if (regions.folder().empty()) {
+    note(store::Severity::warning, "regions are not recorded, because there is no folder for them");
+    return nullptr;
+  }
   intake_.folder = regions.folder();
   if (const auto outer = environment("PARAJOULE_REGIONS"); outer && *outer != regions.folder())
     intake_.outer_folder = *outer;
@@ -166,8 +182,7 @@ void NodeMeter::follow(const lines::RegionFiles& regions) {
   intake_.read_by_saver = [this](const std::filesystem::path& file) {
     return saver_.bytes_read(file);
   };
-  record_->collect_from([&record = *record_, intake = std::make_shared<Intake>(intake_)](
-                            bool is_last) { return intake->collect(record.now(), is_last); });
+  return std::make_shared<Intake>(intake_);
 }
 
 void NodeMeter::note(store::Severity severity, std::string text) {

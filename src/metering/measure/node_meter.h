@@ -52,7 +52,7 @@ class NodeMeter {
   void begin_command(base::Seconds at);
   void add_command(energy::Span span);
   void add(store::Setting setting);
-  /// Records what programs write there, from now until `finish`.
+  /// Records what programs write there, from now until `finish`, and the run's provenance.
   void follow(const lines::RegionFiles& regions);
   void note(store::Severity severity, std::string text);
   void add(store::Note note);
@@ -77,6 +77,7 @@ class NodeMeter {
  private:
   void open_record(store::Record::Options options);
   void tell(const meter::Opened& opened);
+  std::shared_ptr<Intake> intake_of(const lines::RegionFiles& regions);
   void add_early_rows(std::span<const energy::Row> rows);
   base::Seconds in_record(base::Seconds moment) const;
   void add(std::string_view name, energy::Span span);
@@ -86,6 +87,7 @@ class NodeMeter {
   void attempt(Call&& call);
 
   std::vector<std::filesystem::path> wall_;
+  bool is_first_node_;
   Intake::Options intake_;
   int sources_ = 0;  ///< in the record
   std::optional<meter::CpuLoad> load_;

@@ -18,6 +18,7 @@
 #include "metering/energy/account.h"
 #include "metering/measure/job.h"
 #include "metering/measure/join.h"
+#include "metering/measure/provenance_search.h"
 #include "metering/measure/rows.h"
 #include "metering/meter/job_processes.h"
 #include "metering/saver/record.h"
@@ -39,6 +40,14 @@ bool tells_of_a_bad_sample(const store::Note& note) {
 template <class T>
 void add(std::optional<T>& sum, const std::optional<T>& more) {
   if (more) sum = sum.value_or(T{}) + *more;
+}
+
+void record_provenance(store::Record& record) {
+  using Search = measure::ProvenanceSearch;
+  record.collect_from(
+      [search = std::make_shared<Search>(base::environment, Search::Node::first)](bool is_last) {
+        return store::Record::Collected{.settings = search->collect(is_last)};
+      });
 }
 
 }  // namespace
@@ -155,6 +164,7 @@ void Recorder::open_record(const experiment::Experiment& experiment) {
   for (const store::Setting& setting : measure::slurm_settings(base::environment))
     if (setting.key == "slurm.gpu_freq" && !simulated_) record_->add(setting);
   if (!experiment.folder.empty()) place_in_training(experiment.folder);
+  if (!simulated_) record_provenance(*record_);
 }
 
 void Recorder::place_in_training(const std::filesystem::path& run_folder) {
