@@ -16,7 +16,7 @@ set(cases
   saves saving_refused saving_lets_go failing_script admin_script saving_on_nodes saving_hint
   saving_told_to_end cap_told_to_end plan_with_clocks watched continued emptied_memory
   secrets seeded_secrets secrets_in_errors secrets_after_requeue private_spare_record
-  inputs_are_no_outputs)
+  inputs_are_no_outputs git_commit without_git private_provenance)
 list(APPEND cases ending_together without_scheduler beside_a_running_job two_clusters)
 set(long_cases many_seeded_breakdowns hung_gpu_at_start hung_gpu_later late_driver hung_disk
   hung_driver node_dies_at_the_end

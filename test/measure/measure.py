@@ -27,6 +27,7 @@ import leaks
 import long_jobs
 import lost_steps
 import narrow
+import provenance
 import saving
 import saving_changes
 import several_nodes
@@ -679,6 +680,7 @@ CASES = {
     **long_jobs.CASES,
     **lost_steps.CASES,
     **narrow.CASES,
+    **provenance.CASES,
     **saving.CASES,
     **saving_changes.CASES,
     **several_nodes.CASES,

@@ -48,6 +48,7 @@ struct Arguments {
   std::size_t newest = 20;
   bool all = false;
   bool json = false;
+  store::Provenance provenance = store::Provenance::hidden;
   std::vector<std::string> files;
   std::string wall;
   NotationArguments notation;
@@ -116,7 +117,7 @@ int print_changed_run(const path& file) {
 int show(const Arguments& arguments) {
   const path file = named_record(arguments.records, arguments.run);
   if (!arguments.json) return print_run(file);
-  std::cout << exports::run_json(run::load_job(file));
+  std::cout << exports::run_json(run::load_job(file), arguments.provenance);
   return launch::done;
 }
 
@@ -202,6 +203,12 @@ void refuse_unknown(const std::vector<std::string>& words) {
                                                       base::hint(words.front(), known)));
 }
 
+CLI::Option* add_provenance_flag(CLI::App& command, store::Provenance& provenance) {
+  return command.add_flag_callback(
+      "--provenance", [&provenance] { provenance = store::Provenance::shown; },
+      "also give the user, folder, git commit and Slurm account");
+}
+
 void add_export_options(CLI::App& exporting, Arguments& arguments, const std::string& which) {
   add_typed(exporting, "run", arguments.run, "RUN", which);
   exporting.add_flag("--csv", arguments.exporting.csv,
@@ -223,6 +230,7 @@ void add_export_options(CLI::App& exporting, Arguments& arguments, const std::st
   add_typed(exporting, "--to", arguments.exporting.to, "PATH",
             "folder for --csv, file for --json, instead of standard output")
       ->check(terminal::wrong_name);
+  add_provenance_flag(exporting, arguments.exporting.provenance);
 }
 
 void add_watch_options(CLI::App& watching, Arguments& arguments, const std::string& which) {
@@ -284,6 +292,7 @@ void add_runs(CLI::App& app, Chosen& chosen) {
   add_typed(*showing, "run", arguments->run, "RUN", which);
   showing->add_flag("--json", arguments->json,
                     "print JSON, for programs: docs/measure.schema.json");
+  add_provenance_flag(*showing, arguments->provenance)->needs("--json");
 
   add_watch_options(*add("watch", "show a running job live; q ends the view", show_live),
                     *arguments, which);

@@ -40,7 +40,7 @@ void refuse_foreign_table(std::string_view table, const path& folder) {
                                   file.string()));
 }
 
-void export_tables(const store::Reader& record, const path& folder) {
+void export_tables(const store::Reader& record, const path& folder, store::Provenance provenance) {
   for (const std::string_view table : store::tables()) refuse_foreign_table(table, folder);
   std::error_code failed;
   std::filesystem::create_directories(folder, failed);
@@ -50,7 +50,7 @@ void export_tables(const store::Reader& record, const path& folder) {
                                   folder.string(), failed.message()));
   for (const std::string_view table : store::tables()) {
     terminal::OutputFile out(csv_file_of(table, folder));
-    store::export_csv(record, table, out.text());
+    store::export_csv(record, table, out.text(), provenance);
     out.end();
   }
 }
@@ -85,6 +85,8 @@ void export_named(const FindRecord& find_record, const ExportOptions& options,
     throw base::Error(base::Fault::usage,
                       fmt::format("runs export {} names its own output: leave out --table and --to",
                                   form.option));
+  if (options.provenance == store::Provenance::shown)
+    throw base::Error(base::Fault::usage, "runs export --provenance needs --csv or --json");
   form.write(measure::open_record(find_record()), options.*form.place);
 }
 
@@ -112,12 +114,12 @@ void export_run(const FindRecord& find_record, const ExportOptions& options) {
   // A table by itself does not say what its seconds are.
   if (const auto simulation = run::simulation_in(record); simulation && simulation->has_trained)
     std::cerr << fmt::format("parajoule: {}\n", terminal::shown(simulation->text()));
-  if (to_folder) return export_tables(record, to);
+  if (to_folder) return export_tables(record, to, options.provenance);
   terminal::OutputFile out(to);
   if (options.csv)
-    store::export_csv(record, options.table, out.text());
+    store::export_csv(record, options.table, out.text(), options.provenance);
   else
-    store::export_json(record, out.text());
+    store::export_json(record, out.text(), options.provenance);
   out.end();
 }
 

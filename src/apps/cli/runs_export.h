@@ -6,12 +6,15 @@
 #include <functional>
 #include <string>
 
+#include "metering/store/provenance.h"
+
 namespace parajoule::cli {
 
 struct ExportOptions {
   bool csv = false, json = false;
   std::string table = {}, to = {};
   std::string perun = {}, timeline = {}, tensorboard = {};  ///< the places to write to
+  store::Provenance provenance = store::Provenance::hidden;
 };
 
 using FindRecord = std::function<std::filesystem::path()>;

@@ -100,18 +100,21 @@ std::string json_row(const Row& row) {
 }
 
 template <class Row>
-void each_stored(const Reader& record, const std::function<void(const Row&)>& visit) {
-  if constexpr (std::is_same_v<Row, Setting>)
-    std::ranges::for_each(record.contents().stored_settings(), visit);
-  else
+void each_stored(const Reader& record, Provenance provenance,
+                 const std::function<void(const Row&)>& visit) {
+  if constexpr (std::is_same_v<Row, Setting>) {
+    for (const Setting& setting : record.contents().stored_settings())
+      if (is_shown(setting, provenance)) visit(setting);
+  } else {
     record.each<Row>(visit);
+  }
 }
 
 template <class Row>
-void json_table(const Reader& record, std::ostream& out) {
+void json_table(const Reader& record, std::ostream& out, Provenance provenance) {
   out << ",\n\"" << Table<Row>::name << "\": [";
   const char* between = "\n";
-  each_stored<Row>(record, [&](const Row& row) {
+  each_stored<Row>(record, provenance, [&](const Row& row) {
     out << between << json_row(row);
     between = ",\n";
     require_room(out);
@@ -121,8 +124,8 @@ void json_table(const Reader& record, std::ostream& out) {
 
 template <class... Rows>
 struct JsonTables {
-  static void write(const Reader& record, std::ostream& out) {
-    (json_table<Rows>(record, out), ...);
+  static void write(const Reader& record, std::ostream& out, Provenance provenance) {
+    (json_table<Rows>(record, out, provenance), ...);
   }
 };
 
@@ -143,10 +146,11 @@ std::string csv_heading(std::string_view table) {
   return heading;
 }
 
-void export_csv(const Reader& record, std::string_view table, std::ostream& out) {
+void export_csv(const Reader& record, std::string_view table, std::ostream& out,
+                Provenance provenance) {
   out << csv_heading(table);
   EachTable<Find>::table(table, [&]<class Row>(const Row&) {
-    each_stored<Row>(record, [&](const Row& row) {
+    each_stored<Row>(record, provenance, [&](const Row& row) {
       out << csv_row(row);
       require_room(out);
     });
@@ -154,9 +158,9 @@ void export_csv(const Reader& record, std::string_view table, std::ostream& out)
   require_room(out.flush());
 }
 
-void export_json(const Reader& record, std::ostream& out) {
+void export_json(const Reader& record, std::ostream& out, Provenance provenance) {
   out << "{\"format\": \"parajoule record\",\n\"version\": 1,\n\"run\": " << json_row(record.run());
-  EachTable<JsonTables>::write(record, out);
+  EachTable<JsonTables>::write(record, out, provenance);
   out << "\n}\n";
   require_room(out.flush());
 }

@@ -146,11 +146,12 @@ json conversions_of(const run::Run& run) {
           {"amounts", amounts_json(summary::amounts_of(run))}};
 }
 
-json settings_of(const run::Run& run) {
+json settings_of(const run::Run& run, store::Provenance provenance) {
   json settings = json::object();
   for (const store::Setting& setting : store::in_stored_words(run.settings))
-    if (setting.origin != store::implied_origin && !setting.key.starts_with(saver::round_key) &&
-        !setting.key.starts_with(saver::later_key) && !setting.key.starts_with(saver::gpus_key))
+    if (store::is_shown(setting, provenance) && setting.origin != store::implied_origin &&
+        !setting.key.starts_with(saver::round_key) && !setting.key.starts_with(saver::later_key) &&
+        !setting.key.starts_with(saver::gpus_key))
       settings[setting.key] = setting.value;
   return settings;
 }
@@ -192,7 +193,7 @@ json simulation_of(const run::Run& run) {
           {"device_memory_bytes", simulation.device_bytes}};
 }
 
-json fields_of(const run::Run& run) {
+json fields_of(const run::Run& run, store::Provenance provenance) {
   json devices = json::array();
   json nodes = json::array();
   for (const run::Node& node : run.nodes) {
@@ -236,7 +237,7 @@ json fields_of(const run::Run& run) {
           {"saving", summary::saving_json(run::saving_proof(run))},
           {"converted", summary::converted(run)},
           {"conversions", conversions_of(run)},
-          {"settings", settings_of(run)},
+          {"settings", settings_of(run, provenance)},
           {"notes", notes_of(run)}};
 }
 
@@ -286,7 +287,9 @@ std::string csv_row(const json& fields) {
 
 }  // namespace
 
-std::string run_json(const run::Run& run) { return terminal::json_text(fields_of(run), 2); }
+std::string run_json(const run::Run& run, store::Provenance provenance) {
+  return terminal::json_text(fields_of(run, provenance), 2);
+}
 
 std::string measure_csv_head() {
   std::string head;
@@ -296,9 +299,10 @@ std::string measure_csv_head() {
 }
 
 std::string measure_csv_rows(const run::Run& run) {
-  json fields = {{"id", run.header.id},          {"started_utc", run.header.started_utc},
-                 {"name", run.header.name},      {"command", run.header.command},
-                 {"status", run.command.status}, {"settings", settings_of(run)}};
+  json fields = {
+      {"id", run.header.id},          {"started_utc", run.header.started_utc},
+      {"name", run.header.name},      {"command", run.header.command},
+      {"status", run.command.status}, {"settings", settings_of(run, store::Provenance::hidden)}};
   std::string rows;
   run::each_node_in_detail(run, [&](const run::Node& node) {
     fields["node"] = node_of(node);

@@ -7,11 +7,12 @@
 
 #include "analysis/run/run.h"
 #include "analysis/show/summary/measure_text.h"
+#include "metering/store/provenance.h"
 
 namespace parajoule::exports {
 
 /// One JSON object, indented, with a newline at its end. What is not a number is null.
-std::string run_json(const run::Run& run);
+std::string run_json(const run::Run& run, store::Provenance provenance = store::Provenance::hidden);
 
 /// The names of the columns, ended by a line feed.
 std::string measure_csv_head();
