@@ -94,13 +94,13 @@ Tables = dict[str, list[dict[str, Any]]]
 
 
 def rows_of(file: pathlib.Path) -> Tables:
-    """All that a record holds, by SQLite alone. `note_fact` and `overview` only repeat other tables."""
+    """All that a record holds, by SQLite alone. The tables that it leaves out only repeat others."""
     database = sqlite3.connect(file)
     database.row_factory = sqlite3.Row
     names = [name for name, in database.execute(
         "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT LIKE 'sqlite_%'")]
     tables = {name: [dict(row) for row in database.execute(f'SELECT * FROM "{name}"')]
-              for name in names if name not in ("note_fact", "overview")}
+              for name in names if name not in ("note_fact", "overview", "run_sum")}
     database.close()
     return tables
 
@@ -113,7 +113,8 @@ def held(row: dict[str, Any], today: dict[str, Any]) -> bool:
 def exported_rows(bench: Bench, file: pathlib.Path) -> Tables:
     """Returns the rows of a record, and fails unless today's export has them all."""
     stored = rows_of(file)
-    today = json.loads(trainings.output([bench.program, "runs", "export", file, "--json"], bench.folder))
+    today = json.loads(trainings.output(
+        [bench.program, "runs", "export", file, "--json", "--provenance"], bench.folder))
     for table, rows in stored.items():
         read = today[table] if isinstance(today[table], list) else [today[table]]
         assert len(read) == len(rows), f"{file}: {table} has {len(read)} of {len(rows)} rows"

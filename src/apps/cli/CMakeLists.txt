@@ -12,7 +12,7 @@ part(commands
     import.cpp inference.cpp machine.cpp measure.cpp
     measure_options.cpp measure_output.cpp models.cpp notation.cpp patient.cpp pipelines.cpp plan.cpp
     plan_options.cpp rehearse.cpp report.cpp runs.cpp runs_compare.cpp runs_export.cpp
-    runs_watch.cpp sensed.cpp sensors.cpp sensors_text.cpp serve.cpp simulate_model.cpp
+    runs_list.cpp runs_watch.cpp sensed.cpp sensors.cpp sensors_text.cpp serve.cpp simulate_model.cpp
     sweep.cpp trace.cpp train.cpp
   USES best cli exports hardware importers llm plan report schedule serve simulate tables
   TESTS doctor_test.cpp measure_test.cpp other_meters_test.cpp runs_test.cpp sensors_test.cpp

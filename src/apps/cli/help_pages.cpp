@@ -39,6 +39,12 @@ std::vector<HelpPage> measuring_pages() {
        "parajoule runs list\n"
        "parajoule runs show last\n"
        "parajoule runs watch"},
+      {"parajoule runs list",
+       "parajoule runs list --since yesterday\n"
+       "parajoule runs list --since monday --by user --price 0.30",
+       {{"Choosing runs", "--records --since --until --name --user --project --newest --all"},
+        {"Adding up", "--total --by --price --carbon"},
+        {"For programs", "--json --csv --provenance"}}},
       {"parajoule runs export", "parajoule runs export last --csv --to tables"},
       {"parajoule runs compare",
        "parajoule runs compare before/ after/ --fail-if 'energy_joules>+3%'"},

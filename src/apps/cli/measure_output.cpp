@@ -133,7 +133,7 @@ void tell_whole_run(const std::filesystem::path& record, const MeasureArguments&
       if (measured.run.sample && output.exporter.needs_all_ranks) load(run::Basis::by_size);
       output.exporter.write(output.file, measured);
     });
-  attempt([&] { summary::keep_told(measured.run); });
+  attempt([&] { summary::keep_told(std::move(measured.run)); });
 }
 
 }  // namespace

@@ -15,12 +15,12 @@
 #include "analysis/show/exports/measure_fields.h"
 #include "analysis/show/summary/energy_text.h"
 #include "analysis/show/summary/run_text.h"
-#include "analysis/show/summary/runs_list.h"
 #include "analysis/show/summary/told.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/notation.h"
 #include "apps/cli/runs_compare.h"
 #include "apps/cli/runs_export.h"
+#include "apps/cli/runs_list.h"
 #include "apps/cli/runs_watch.h"
 #include "base/error.h"
 #include "base/nearest.h"
@@ -45,14 +45,13 @@ using std::filesystem::path;
 struct Arguments {
   std::string records;
   std::string run = "last";
-  std::size_t newest = 20;
-  bool all = false;
   bool json = false;
   store::Provenance provenance = store::Provenance::hidden;
   std::vector<std::string> files;
   std::string wall;
   NotationArguments notation;
   int node = 0;
+  ListOptions listing;
   ExportOptions exporting;
   WatchOptions watch;
 };
@@ -62,43 +61,9 @@ std::size_t own_columns() {
   return terminal::standard_output().columns().value_or(summary::most_columns);
 }
 
-/// Studies of the current folder keep their runs beside the other records: where to find them.
-std::string studies_beside(const path& folder) {
-  std::string told;
-  std::error_code failed;
-  for (const auto& study : std::filesystem::directory_iterator("studies", failed)) {
-    std::error_code same;
-    if (!study.is_directory(same) || std::filesystem::equivalent(study.path(), folder, same))
-      continue;
-    std::size_t count = 0;
-    try {
-      count = store::records_of_all(study.path()).size();
-    } catch (const base::Error&) {  // only a hint: whoever may not read it does without
-    }
-    if (count > 0)
-      told += fmt::format("{} more run{} in a study: parajoule runs list --records {}\n", count,
-                          count == 1 ? "" : "s",
-                          terminal::shown(base::shell_word(study.path().string())));
-  }
-  return told;
-}
-
 int list(const Arguments& arguments) {
-  const path folder = store::records_folder(arguments.records);
-  const std::vector<path> files = store::records_of_all(folder);
-  const std::string elsewhere = arguments.records.empty() ? studies_beside(folder) : "";
-  if (files.empty()) {
-    std::cout << fmt::format("no records in the folder '{}'\n", terminal::shown(folder.string()))
-              << elsewhere;
-    return 0;
-  }
-  const std::size_t count = arguments.all ? files.size() : std::min(files.size(), arguments.newest);
-  std::cout << summary::list_text(std::span(files).first(count), terminal::look_of(STDOUT_FILENO),
-                                  own_columns());
-  if (count < files.size())
-    std::cout << fmt::format("the newest {} of {} runs; --all lists all\n", count, files.size());
-  std::cout << elsewhere;
-  return 0;
+  list_runs(arguments.records, arguments.listing, own_columns());
+  return launch::done;
 }
 
 int print_run(const path& file) {
@@ -209,6 +174,37 @@ CLI::Option* add_provenance_flag(CLI::App& command, store::Provenance& provenanc
       "also give the user, folder, git commit and Slurm account");
 }
 
+void add_list_options(CLI::App& listing, ListOptions& options) {
+  add_typed(listing, "--newest", options.newest, "N",
+            "number of runs, the newest first (default: 20, but all for totals, JSON and CSV)")
+      ->check(terminal::within(1, 1'000'000));
+  listing.add_flag("--all", options.all, "list all runs");
+  add_typed(listing, "--since", options.since, "TIME",
+            "only runs that began then or later, in UTC: 2026-01-05, monday, 7d");
+  add_typed(listing, "--until", options.until, "TIME",
+            "only runs that began until then; a day or month is included");
+  const auto add_filter = [&](const char* option, auto& texts, const char* help) {
+    add_typed(listing, option, texts, "NAME", help)
+        ->expected(1)
+        ->allow_extra_args(false)
+        ->take_all();
+  };
+  add_filter("--name", options.names, "only runs of exactly this name; may be repeated");
+  add_filter("--user", options.users, "the same for their user");
+  add_filter("--project", options.projects,
+             "the same for their Slurm account, or else the name of their working folder");
+  listing.add_flag("--total", options.total, "add up energy, cost, CO2 and the largest waste");
+  add_typed(listing, "--by", options.by, "KEY",
+            "a total for each name, user, project, day, week or month");
+  add_typed(listing, "--price", options.rates.price, "X", "price of a kWh, for runs that have none")
+      ->check(terminal::within(0, 1e9));
+  add_typed(listing, "--carbon", options.rates.carbon, "G", "the same for grams of CO2 per kWh")
+      ->check(terminal::within(0, 1e9));
+  listing.add_flag("--json", options.json, "print JSON, for programs: docs/totals.md");
+  listing.add_flag("--csv", options.csv, "print CSV")->excludes("--json");
+  add_provenance_flag(listing, options.provenance);
+}
+
 void add_export_options(CLI::App& exporting, Arguments& arguments, const std::string& which) {
   add_typed(exporting, "run", arguments.run, "RUN", which);
   exporting.add_flag("--csv", arguments.exporting.csv,
@@ -280,11 +276,8 @@ void add_runs(CLI::App& app, Chosen& chosen) {
     choose(*command, chosen, [arguments, action] { return action(*arguments); });
     return command;
   };
-  CLI::App* listing = add("list", "list runs, one per line, newest first", list);
-  add_typed(*listing, "--newest", arguments->newest, "N",
-            "number of runs to list, the newest first (default: 20)")
-      ->check(terminal::within(1, 1'000'000));
-  listing->add_flag("--all", arguments->all, "list all runs");
+  add_list_options(*add("list", "list runs, newest first, or add them up", list),
+                   arguments->listing);
 
   const std::string which =
       "a record's path, a run's id or its beginning, a name (its last run), or last (the default)";

@@ -247,8 +247,8 @@ TEST(List, HasALineForEachRunAndTheReasonForWhatCannotBeRead) {
   const TemporaryFolder folder;
   const auto file = made_record(folder, "a rather long name of an experiment");
   std::ofstream(folder.path() / "broken.db") << "this is no database, but long enough";
-  const std::vector<std::filesystem::path> files = {folder.path() / "broken.db", file};
-  const std::string text = summary::list_text(files, terminal::Look::plain, 100);
+  const auto runs = run::select_runs(folder.path(), {}, {}, run::SumDetail::totals);
+  const std::string text = summary::list_text(runs, terminal::Look::plain, 100);
   EXPECT_THAT(line_of(text, store::Reader(file).run().id),
               testing::MatchesRegex(".* a rather long na… done 1 14.00 % 0:40 1.111 0.04000"));
   EXPECT_THAT(text, HasSubstr("broken.db' is not a record of a run"));
@@ -259,17 +259,17 @@ TEST(List, HasALineForEachRunAndTheReasonForWhatCannotBeRead) {
 
 TEST(List, FitsANarrowTerminal) {
   const TemporaryFolder folder;
-  const std::vector<std::filesystem::path> files = {
-      made_record(folder, "a rather long name of an experiment")};
-  const std::string id = store::Reader(files[0]).run().id;
+  const std::string id =
+      store::Reader(made_record(folder, "a rather long name of an experiment")).run().id;
+  const auto runs = run::select_runs(folder.path(), {}, {}, run::SumDetail::totals);
   for (const std::size_t columns : {60, 70, 80}) {
-    const std::string text = summary::list_text(files, terminal::Look::plain, columns);
+    const std::string text = summary::list_text(runs, terminal::Look::plain, columns);
     EXPECT_THAT(line_of(text, id), testing::MatchesRegex(".*done.* 1.111 0.04000"));
     std::istringstream lines(text);
     for (std::string line; std::getline(lines, line);)
       EXPECT_LE(terminal::columns_of(line), columns) << line;
   }
-  EXPECT_THAT(line_of(summary::list_text(files, terminal::Look::plain, 36), id), HasSubstr("done"));
+  EXPECT_THAT(line_of(summary::list_text(runs, terminal::Look::plain, 36), id), HasSubstr("done"));
 }
 
 TEST(Summary, HasTheCauseOfAFailureBesideTheState) {

@@ -577,16 +577,17 @@ store::Reader open_record(const path& file) {
   return open_parts(file, parts);
 }
 
-void add_settings(const path& file, std::vector<store::Setting> settings) {
+void add_settings(const path& file, std::vector<store::Setting> settings, std::string run_sum) {
+  store::Amendment amendment{.settings = std::move(settings), .run_sum = std::move(run_sum)};
   const std::vector<path> parts = parts_to_read(file);
-  if (parts.empty()) return store::amend(file, {.settings = std::move(settings)});
-  for (store::Setting& setting : settings) setting.key.insert(0, whole_prefix);
+  if (parts.empty()) return store::amend(file, amendment);
+  for (store::Setting& setting : amendment.settings) setting.key.insert(0, whole_prefix);
   // The record of a node that died elsewhere never ends.
   const auto ended = std::ranges::find_if(parts, [](const path& part) {
     const store::Reader record(part);
     return !store::may_be_running(record.standing()) && !store::is_misnamed(part, record.run());
   });
-  store::amend(ended == parts.end() ? parts.front() : *ended, {.settings = std::move(settings)});
+  store::amend(ended == parts.end() ? parts.front() : *ended, amendment);
 }
 
 }  // namespace parajoule::measure

@@ -36,7 +36,8 @@ store::Reader open_record(const std::filesystem::path& file);
 /// Returns the number of files from which a record was merged; none for any other record.
 std::optional<std::size_t> merged_parts_of(const store::Reader& record);
 
-/// Adds settings to such a record, as `store::amend` does.
-void add_settings(const std::filesystem::path& file, std::vector<store::Setting> settings);
+/// Adds settings to such a record, and its sum if there is one, as `store::amend` does.
+void add_settings(const std::filesystem::path& file, std::vector<store::Setting> settings,
+                  std::string run_sum = {});
 
 }  // namespace parajoule::measure

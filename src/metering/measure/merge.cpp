@@ -2,8 +2,10 @@
 
 #include <cerrno>
 #include <cstring>
+#include <set>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include "base/error.h"
@@ -14,6 +16,7 @@
 #include "metering/store/folder.h"
 #include "metering/store/found_run.h"
 #include "metering/store/insert.h"
+#include "metering/store/open_record.h"
 #include "metering/store/schema.h"
 
 namespace parajoule::measure {
@@ -34,6 +37,18 @@ std::int64_t copy_table(const store::Reader& from, const store::Database& to) {
   return count;
 }
 
+/// The merged records stay, so a total must know not to count them again.
+void add_merged_ids(const store::Reader& whole, const store::Database& database) {
+  std::set<std::string> ids;
+  for (const path& file : whole.contents().files())
+    if (const auto run = store::peek_run(file)) ids.insert(run->id);
+  ids.erase(whole.run().id);
+  if (ids.empty()) return;
+  const store::Setting setting{std::string(merged_from_key), fmt::to_string(fmt::join(ids, " ")),
+                               "found"};
+  store::insert<store::Setting>(database, std::span(&setting, 1));
+}
+
 void write_merged(const store::Reader& whole, const path& file) {
   const store::Database database(
       file, {.access = store::Database::Access::create, .called = whole.path()});
@@ -43,6 +58,7 @@ void write_merged(const store::Reader& whole, const path& file) {
   store::insert<store::Run>(database, std::span(&run, 1));
   std::apply([&](const auto&... rows) { (store::insert(database, std::span(rows)), ...); },
              whole.contents().small_tables());
+  add_merged_ids(whole, database);
   const store::SummedRows summed{
       copy_table<store::Reading>(whole, database), copy_table<store::Phase>(whole, database),
       copy_table<store::Step>(whole, database), whole.contents().extent()};

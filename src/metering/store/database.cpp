@@ -8,6 +8,7 @@
 #include <memory>
 #include <utility>
 
+#include <endian.h>
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <sqlite3.h>
@@ -222,7 +223,7 @@ std::uint32_t Database::change_counter() const {
       sqlite3_file_control(handle_, "main", SQLITE_FCNTL_FILE_POINTER, static_cast<void*>(&file)));
   std::uint32_t counter = 0;
   if (file && file->pMethods) file->pMethods->xRead(file, &counter, sizeof counter, 24);
-  return counter;
+  return be32toh(counter);
 }
 
 int Database::changes() const { return sqlite3_total_changes(handle_); }

@@ -19,6 +19,7 @@
 #include "base/secrets.h"
 #include "metering/store/file_name.h"
 #include "metering/store/found_run.h"
+#include "metering/store/open_record.h"
 
 namespace parajoule::store {
 namespace {
@@ -135,7 +136,7 @@ void sort_by_names(std::vector<FoundRun>& runs) {
                     [](const FoundRun& run) { return name_of(run.file); });
 }
 
-std::vector<FoundRun> unsorted_runs_in(const path& folder) {
+std::vector<FoundRun> unsorted_runs_in(const path& folder, const OnUnreadableRun& on_unreadable) {
   Listing listing = complete_listing_of(folder);
   std::vector<FoundRun> runs;
   runs.reserve(listing.records.size());
@@ -145,7 +146,10 @@ std::vector<FoundRun> unsorted_runs_in(const path& folder) {
       runs.back().parts = sorted_parts(folder, std::move(parts.mapped()));
   }
   for (auto& [id, names] : listing.parts)
-    if (auto run = unmerged_run(folder, id, std::move(names))) runs.push_back(*std::move(run));
+    if (auto run = unmerged_run(folder, id, std::move(names)))
+      runs.push_back(*std::move(run));
+    else if (on_unreadable)
+      on_unreadable(id);
   return runs;
 }
 
@@ -179,23 +183,12 @@ std::size_t sort_first_second(std::span<FoundRun> runs) {
   if (same.size() == 1 || second == second_in(file_name(unknown_start, "", ""))) return same.size();
   std::multimap<std::string, FoundRun, std::greater<>> by_start;
   for (FoundRun& run : same) {
-    const auto header = header_if_readable(run);
+    auto header = peek_run(run.file);
+    if (!header) header = header_if_readable(run);
     by_start.emplace(header ? header->started_utc : "", std::move(run));
   }
   for (auto place = same.begin(); auto& [start, run] : by_start) *place++ = std::move(run);
   return same.size();
-}
-
-/// Returns the newest run that is wanted. No record of an earlier second is opened.
-std::optional<path> newest_of(std::span<FoundRun> runs,
-                              const std::function<bool(const FoundRun&)>& is_wanted) {
-  while (!runs.empty()) {
-    const std::span second = runs.first(sort_first_second(runs));
-    if (const auto found = std::ranges::find_if(second, is_wanted); found != second.end())
-      return found->file;
-    runs = runs.subspan(second.size());
-  }
-  return {};
 }
 
 /// The first one if none can be read: whoever reads it says why.
@@ -284,7 +277,7 @@ std::vector<path> parts_of(const path& record) {
 }
 
 std::vector<path> runs_in(const path& folder) {
-  std::vector<FoundRun> runs = unsorted_runs_in(folder);
+  std::vector<FoundRun> runs = unsorted_runs_in(folder, {});
   sort_by_names(runs);
   return files_of(std::move(runs));
 }
@@ -324,14 +317,25 @@ path run_of_part(const path& file) {
   return run && run->is_unmerged && run->parts.size() > 1 ? run->file : file;
 }
 
-std::vector<FoundRun> found_runs(const path& folder) {
-  std::vector<FoundRun> runs = unsorted_runs_in(folder);
+std::vector<FoundRun> found_runs(const path& folder, const OnUnreadableRun& on_unreadable) {
+  std::vector<FoundRun> runs = unsorted_runs_in(folder, on_unreadable);
   std::error_code failed;
   for (const auto& run : std::filesystem::directory_iterator(folder / "runs", failed))
     if (run.is_directory(failed) && digits(run.path().filename().native()))
       for (path& file : records_in(run.path())) runs.push_back({std::move(file)});
   sort_by_names(runs);
   return runs;
+}
+
+std::optional<path> newest_of(std::span<FoundRun> runs,
+                              const std::function<bool(const FoundRun&)>& is_wanted) {
+  while (!runs.empty()) {
+    const std::span second = runs.first(sort_first_second(runs));
+    if (const auto found = std::ranges::find_if(second, is_wanted); found != second.end())
+      return found->file;
+    runs = runs.subspan(second.size());
+  }
+  return {};
 }
 
 std::vector<path> records_of_all(const path& folder) {

@@ -4,7 +4,9 @@
 // seconds, so searches narrow their choice with these functions of folder.cpp first.
 
 #include <filesystem>
+#include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -17,12 +19,21 @@ struct FoundRun {
   bool is_unmerged = false;                       ///< There are only the parts.
 };
 
+using OnUnreadableRun = std::function<void(const std::string& id)>;
+
 /// Returns the runs of `records_of_all`, but those of one second in no order. It opens only one
-/// part of each unmerged run. Throws as `records_in`.
-std::vector<FoundRun> found_runs(const std::filesystem::path& folder);
+/// part of each unmerged run, and leaves out a run that has no readable part. Throws as
+/// `records_in`.
+std::vector<FoundRun> found_runs(const std::filesystem::path& folder,
+                                 const OnUnreadableRun& on_unreadable = {});
 
 /// Returns the run with exactly this id; that of a study is not found. Throws as `records_in`.
 std::optional<FoundRun> run_with_id(const std::filesystem::path& folder, const std::string& id);
+
+/// Asks `is_wanted` about runs in the order of `found_runs`, the newest first also within a second,
+/// and returns the first that it accepts. No record of an earlier second is opened.
+std::optional<std::filesystem::path> newest_of(
+    std::span<FoundRun> runs, const std::function<bool(const FoundRun&)>& is_wanted);
 
 /// Returns the id in `<start>-<name>-<id>.db`; of a file with another name, that name.
 std::string id_of(const std::filesystem::path& file);

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "metering/store/amend.h"
 #include "metering/store/contents.h"
 #include "metering/store/insert.h"
 #include "metering/store/open_record.h"
@@ -338,6 +339,19 @@ std::optional<Run> peek_run(const std::filesystem::path& file) try {
   const std::vector<Run> runs =
       has_table<Run>(database) ? rows_in<Run>(database) : std::vector<Run>();
   return runs.size() == 1 ? std::optional(runs.front()) : std::nullopt;
+} catch (const base::Error&) {
+  return {};
+}
+
+std::optional<std::string> read_run_sum(const std::filesystem::path& file) try {
+  if (std::error_code unknown; !std::filesystem::is_regular_file(file, unknown)) return {};
+  const Database database(file, {.access = Database::Access::still});
+  if (database.whole("PRAGMA user_version") > version ||
+      !has_columns(database, "run_sum", std::array{"change_counter", "data"}))
+    return {};
+  Statement statement(database, "SELECT data FROM run_sum WHERE change_counter = ?");
+  statement.bind(0, std::int64_t(database.change_counter()));
+  return statement.next() ? std::optional<std::string>(statement.blob(0)) : std::nullopt;
 } catch (const base::Error&) {
   return {};
 }

@@ -27,7 +27,8 @@ class ManyNodes : public testing::Test {
   }
 
   static std::string listed(const std::filesystem::path& record) {
-    return list_text({&record, 1}, terminal::Look::plain, 100);
+    return list_text(run::select_runs(record.parent_path(), {}, {}, run::SumDetail::totals),
+                     terminal::Look::plain, 100);
   }
 
   store::TemporaryFolder folder_;

@@ -1,17 +1,12 @@
 #include "analysis/show/summary/runs_list.h"
 
 #include <algorithm>
-#include <cstdlib>
 #include <map>
-#include <optional>
 #include <vector>
 
 #include <fmt/format.h>
 
-#include "analysis/run/run.h"
 #include "analysis/show/summary/energy_text.h"
-#include "analysis/show/summary/summary.h"
-#include "base/error.h"
 #include "runs/terminal/numbers.h"
 
 namespace parajoule::summary {
@@ -23,47 +18,27 @@ constexpr std::size_t name_columns = 17;  // what the other columns leave of a h
 constexpr std::size_t narrow_name_columns = 10;
 constexpr std::size_t least_columns = 3;  // of the narrow table: run, name, state
 
-/// The top-1 error on the validation set, or of the last set there is.
-std::string error_text(const run::Run& run) {
-  std::optional<double> error;
-  bool validation = false;
-  for (const run::Score& score : run.scores) {
-    if (score.metric != "top1_error" || validation) continue;
-    error = score.value;
-    validation = score.set == "validation";
-  }
-  return error ? fmt::format("{:.2f} %", 100 * *error) : "-";
-}
-
-std::string state_of(const run::Run& run) {
-  if (run.standing == store::Standing::unknown && run.age > store::longest_write_pause)
-    return "silent";
-  const bool only_simulated =
-      run.simulation && !run.is_of_trainer() && run.standing == store::Standing::done;
-  return only_simulated ? "simulated" : std::string(store::word_for(run.standing));
-}
-
-template <energy::Label label>
-std::string energy_cell(const std::optional<energy::Total<label>>& total) {
-  if (!total) return "-";
-  return (total->partial_devices().empty() ? "" : ">") + terminal::watt_hours(total->energy());
+std::string energy_cell(const run::RunSum& run, energy::Label label) {
+  const auto energy = std::ranges::find(run.energies, label, &run::RunSum::Energy::label);
+  if (energy == run.energies.end()) return "-";
+  return (energy->is_partial ? ">" : "") + terminal::watt_hours(energy->total.energy);
 }
 
 struct Row {
   std::string id, started, name, state, epochs, error, time, measured, modelled, simulated;
 };
 
-Row row_of(const run::Run& run) {
-  return {run.header.id,
-          terminal::spoken_utc(run.header.started_utc).substr(0, 16),
-          run.header.name,
-          state_of(run),
+Row row_of(const run::RunSum& run) {
+  return {run.id,
+          terminal::spoken_utc(run.started_utc).substr(0, 16),
+          run.name,
+          run.state(),
           std::to_string(run.epochs),
-          error_text(run),
-          terminal::clock(run.wall()),
-          energy_cell(run.whole.totals.measured),
-          energy_cell(run.whole.totals.modelled),
-          energy_cell(run.whole.totals.simulated)};
+          run.top1_error ? fmt::format("{:.2f} %", 100 * *run.top1_error) : "-",
+          terminal::clock(run.wall),
+          energy_cell(run, energy::Label::measured),
+          energy_cell(run, energy::Label::modelled),
+          energy_cell(run, energy::Label::simulated)};
 }
 
 struct ListColumn {
@@ -106,22 +81,16 @@ std::string narrow_text(const std::vector<Row>& rows, std::vector<ListColumn> co
 
 }  // namespace
 
-std::string list_text(std::span<const std::filesystem::path> records, terminal::Look look,
-                      std::size_t columns) {
+std::string list_text(const run::Selection& selection, terminal::Look look, std::size_t columns) {
   std::map<std::string, std::vector<Row>> tables;  // Simulated trainings stand under their basis.
   std::string unreadable;
   std::vector<std::string> lacking;
-  for (const std::filesystem::path& file : records) {
-    try {
-      const run::Run run = run::load_totals(file, run::Basis::sampled);
-      if (!run.missing_nodes.empty() && run.expected_nodes > 1)
-        lacking.push_back(fmt::format("{}: the energy lacks {}", run.header.id, run.missing_nodes));
-      tables[run.simulation && run.is_of_trainer() ? run.simulation->text() : ""].push_back(
-          row_of(run));
-    } catch (const base::Error& error) {
-      unreadable += indented(error.what());
-    }
+  for (const run::RunSum& run : selection.runs) {
+    if (!run.missing_nodes.empty())
+      lacking.push_back(fmt::format("{}: the energy lacks {}", run.id, run.missing_nodes));
+    tables[run.simulated_training].push_back(row_of(run));
   }
+  for (const std::string& why : selection.unreadable) unreadable += indented(why);
   if (tables.empty()) return unreadable;
   const auto real = columns_with(
       {{{"measured", Align::right}, &Row::measured}, {{"modelled", Align::right}, &Row::modelled}});

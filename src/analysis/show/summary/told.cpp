@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "analysis/run/run_sum.h"
 #include "analysis/show/summary/energy_text.h"
 #include "analysis/show/summary/saving_text.h"
 #include "base/error.h"
@@ -72,6 +73,16 @@ bool same_claim(const nlohmann::json& told, const nlohmann::json& now) {
       [&](auto name) { return std::abs(value(told, name) - value(now, name)) < visible; });
 }
 
+/// The sources of a sample have other numbers than in the whole record, and so have those of parts
+/// once a missing one arrives.
+std::vector<store::Setting> told_settings(const run::Run& run) {
+  if (run.sample || (!run.missing_nodes.empty() && !store::parts_of(run.file).empty())) return {};
+  std::vector<store::Setting> told = run::told_energies(run);
+  if (const auto proof = saver::proof_in(run.settings, run.accounts()))
+    told.push_back({run::told_saving_key, base::json_text(saving_json(proof)), "told"});
+  return told;
+}
+
 }  // namespace
 
 SavingVerdict verdict_on(const run::RecomputedSaving& saving) {
@@ -99,19 +110,16 @@ SavingVerdict verdict_on(const run::RecomputedSaving& saving) {
   return again;
 }
 
-void keep_told(const run::Run& run) {
-  // The sources of a sample have other numbers than in the whole record, and so have those of
-  // parts once a missing one arrives.
-  if (run.sample || (!run.missing_nodes.empty() && !store::parts_of(run.file).empty())) return;
-  std::vector<store::Setting> told = run::told_energies(run);
-  if (const auto proof = saver::proof_in(run.settings, run.accounts()))
-    told.push_back({run::told_saving_key, base::json_text(saving_json(proof)), "told"});
-  if (!told.empty()) measure::add_settings(run.file, std::move(told));
+void keep_told(run::Run run) {
+  const std::filesystem::path file = run.file;
+  std::vector<store::Setting> told = told_settings(run);
+  std::string sum = run::run_sum_data(std::move(run));
+  if (!told.empty() || !sum.empty()) measure::add_settings(file, std::move(told), std::move(sum));
 }
 
 std::string keep_told(const std::filesystem::path& file) {
   try {
-    keep_told(run::load_totals(file));
+    keep_told(run::load_run(file));
     return {};
   } catch (const base::Error& error) {
     return fmt::format("cannot save the energies in the record: {}", error.what());

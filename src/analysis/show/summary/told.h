@@ -11,8 +11,8 @@
 
 namespace parajoule::summary {
 
-/// Keeps the energies of `run` in its record. Throws as `store::amend`.
-void keep_told(const run::Run& run);
+/// Keeps the energies and the sum of a whole run in its record. Throws as `store::amend`.
+void keep_told(run::Run run);
 
 /// The same of a run that has just been shown. Gives why they could not be kept; usually nothing.
 std::string keep_told(const std::filesystem::path& record);
