@@ -243,11 +243,16 @@ def signal_to_each(bench: Bench) -> None:
     """A signal to each process comes once, and so does one to all that are called parajoule."""
     process, told = bench.listener("SIGUSR1", "SIGHUP", "SIGUSR2")
     everyone = [process.pid, *sorted(descendants(process.pid))]
-    named = [each for each in everyone for name in ("comm", "cmdline")
-             if re.search(b"parajoule(\n|\0measure)", pathlib.Path(f"/proc/{each}/{name}").read_bytes())]
-    for number, targets in ((signal.SIGUSR1, everyone), (signal.SIGHUP, set(named))):
+    named = []
+    for each in everyone:
+        with contextlib.suppress(OSError):  # Git may have ended meanwhile.
+            if any(re.search(b"parajoule(\n|\0measure)", pathlib.Path(f"/proc/{each}/{name}").read_bytes())
+                   for name in ("comm", "cmdline")):
+                named.append(each)
+    for number, targets in ((signal.SIGUSR1, everyone), (signal.SIGHUP, named)):
         for target in targets:
-            os.kill(target, number)
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(target, number)
         wait_for(number.name, lambda number=number: told()["counts"].get(number.name))
     process.send_signal(signal.SIGUSR2)
     assert process.wait(60) == 0

@@ -34,7 +34,8 @@ class Gpu:
                                    preexec_fn=own_group)
         wait_for("the command", (self.bench.folder / "began.0").exists)
         assert self.limit() == CAPPED
-        guard, = children(metering_process(process.pid))
+        metering = metering_process(process.pid)
+        guard, = wait_for("the end of git", lambda: len(found := children(metering)) == 1 and found)
         return process, guard
 
 

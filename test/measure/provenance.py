@@ -6,6 +6,7 @@ import os
 import pathlib
 import pwd
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -24,7 +25,7 @@ def git(folder: pathlib.Path, *words: str) -> str:
 
 
 def repository(bench: Bench) -> pathlib.Path:
-    folder = bench.folder / "speech-project"
+    folder: pathlib.Path = bench.folder / "speech-project"
     (folder / "jobs").mkdir(parents=True)
     (folder / "train.py").write_text("rate = 1\n")
     (folder / "weights").write_bytes(b"\0a")
@@ -35,15 +36,16 @@ def repository(bench: Bench) -> pathlib.Path:
     return folder
 
 
-def settings_with(bench: Bench, key: str, folder: pathlib.Path,
-                  environment: dict[str, str] | None = None,
-                  command: tuple[str, ...] = ("cat",)) -> dict[str, str]:
-    """The settings of a job that runs until its record has `key`."""
+def settings_with(bench: Bench, key: str, folder: pathlib.Path, environment: dict[str, str],
+                  script: str = "") -> dict[str, str]:
+    """The settings of a job that runs `script`, and goes on until its record has `key`."""
     known = set(bench.records())
-    job = bench.start(command, ["--records", str(bench.folder / "records")], cwd=folder,
-                      environment=GIT | (environment or {}), stdin=subprocess.PIPE)
+    job = bench.start(["/bin/sh", "-c", f"{script}\necho; /bin/cat"],
+                      ["--records", str(bench.folder / "records")], cwd=folder,
+                      environment=GIT | environment, stdin=subprocess.PIPE)
+    job.stdout.readline()
     file, = wait_for("the record", lambda: set(bench.records()) - known)
-    wait_for(key, lambda: file.stat().st_size > 0 and key in Record(file).settings)
+    wait_for(key, lambda: key in Record(file).settings)
     errors = job.communicate()[1]
     assert job.returncode == 0 and not re.search(b"parajoule:|still running", errors), errors
     return {name: value.decode() for name, value in Record(file).settings.items()}
@@ -65,7 +67,7 @@ def git_commit(bench: Bench) -> None:
 
     def commit_with(name: str, content: bytes) -> str:
         (folder / name).write_bytes(content)
-        return settings_with(bench, "git_commit", folder / "jobs")["git_commit"]
+        return settings_with(bench, "git_commit", folder / "jobs", {})["git_commit"]
 
     (folder / "untracked").touch()
     os.utime(folder / "weights", (0, 0))
@@ -90,13 +92,13 @@ def without_git(bench: Bench) -> None:
     tools, started = bench.folder / "bin", bench.folder / "started"
     tools.mkdir()
     nameless = {"PATH": str(tools), "USER": "", "LOGNAME": ""}
-    settings = settings_with(bench, "user", bench.folder, nameless, ("/bin/cat",))
+    settings = settings_with(bench, "user", bench.folder, nameless)
     assert settings["user"] == pwd.getpwuid(os.getuid()).pw_name and "git_commit" not in settings
 
     (tools / "git").write_text(f"#!/bin/sh\necho $$ > '{started}'\n"
                                f"exec {shutil.which('sleep')} 600\n")
     (tools / "git").chmod(0o755)
-    until_git_hangs = ("/bin/sh", "-c", f"until [ -s '{started}' ]; do :; done; /bin/cat")
+    until_git_hangs = f"until [ -s '{started}' ]; do /bin/sleep 0.01; done"
     settings = settings_with(bench, "user", bench.folder, {"PATH": str(tools), "USER": "anna"},
                              until_git_hangs)
     assert settings["folder"] == str(bench.folder.resolve()) and "git_commit" not in settings
@@ -106,7 +108,7 @@ def without_git(bench: Bench) -> None:
 def private_provenance(bench: Bench) -> None:
     """Outputs have the provenance only on request, and it does not tell repeats apart."""
     folder = repository(bench)
-    command = ("/bin/sh", "-c", 'cat; exec "$@"', "sh", sys.executable, "-S", "-c", ONE_STEP, "0")
+    command = shlex.join([sys.executable, "-S", "-c", ONE_STEP, "0"])
     for user in ("someone-anna", "someone-bo"):
         (folder / "train.py").write_text(user)
         settings = settings_with(bench, "git_commit", folder,
