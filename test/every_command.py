@@ -83,6 +83,8 @@ def serve():
 
 def images():
     run("train own/examples/mlp.toml --ranks 2", "validation loss")
+    trained, = json.loads(run("runs list --newest 1 --json --provenance", "mlp"))["runs"]
+    assert trained["folder"] == str(Path.cwd()) and trained["user"], trained
     metrics = json.loads(run("evaluate own/examples/mlp.toml --json", "loss"))
     assert metrics["metrics"]["top1_error"]["value"] < 40, metrics  # Guessing gives 90 %.
     run("predict own/examples/mlp.toml own/docs/run-page.png", "run-page.png.*%")

@@ -69,7 +69,7 @@ run::RunFilter filter_of(const ListOptions& options) {
     filter.until = seconds(terminal::parse_period("--until", *options.until, now).end);
   if (filter.since && filter.until && *filter.since >= *filter.until)
     throw base::Error(base::Fault::usage,
-                      fmt::format("--since is {}, which is not before --until, {}",
+                      fmt::format("--since and --until leave no time: from {} until {}",
                                   spoken_moment(*filter.since), spoken_moment(*filter.until)));
   return filter;
 }
