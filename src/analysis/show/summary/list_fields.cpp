@@ -1,5 +1,7 @@
 #include "analysis/show/summary/list_fields.h"
 
+#include <cmath>
+
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 

@@ -207,6 +207,20 @@ TEST_F(Totals, IncludeANodeThatArrivesAfterTheSum) {
   EXPECT_NEAR(measured().total.energy.value, 3 * parts[0].joules(), 1e-6);
 }
 
+TEST_F(Totals, OfManyNodesHaveAllOfThemAndTheirUser) {
+  auto parts = run::made_up_nodes(20);
+  for (run::MadeUpPart& part : parts) {
+    part.settings.push_back({"user", "anna", "provenance"});
+    part.write(folder_.path());
+  }
+  const std::string from_rows = listed();
+  keep_told(run::load_job(store::find_record(folder_.path(), "last"), run::Basis::sampled));
+  EXPECT_TRUE(store::read_run_sum(folder_.path() / "abcdefgh.0.db"));
+  EXPECT_EQ(listed(), from_rows);
+  EXPECT_NEAR(measured().total.energy.value, 20 * parts[0].joules(), 1e-6);
+  EXPECT_THAT(names({.users = {"anna"}}), ElementsAre("llama"));
+}
+
 TEST_F(Totals, KeepTextAsTextInCsv) {
   write({.name = "=cmd(\"a\",b)", .settings = {{"user", "@anna"}}});
   const run::Selection selection = select();
