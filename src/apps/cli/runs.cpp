@@ -1,4 +1,4 @@
-// parajoule runs: lists, shows, exports, merges, recomputes and compares the records of runs.
+// parajoule runs: lists, shows, exports, merges and recomputes the records of runs.
 
 #include <algorithm>
 #include <filesystem>
@@ -13,15 +13,14 @@
 #include <unistd.h>
 
 #include "analysis/show/exports/measure_fields.h"
-#include "analysis/show/report/comparison.h"
-#include "analysis/show/report/report_input.h"
 #include "analysis/show/summary/energy_text.h"
 #include "analysis/show/summary/run_text.h"
-#include "analysis/show/summary/runs_list.h"
 #include "analysis/show/summary/told.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/notation.h"
+#include "apps/cli/runs_compare.h"
 #include "apps/cli/runs_export.h"
+#include "apps/cli/runs_list.h"
 #include "apps/cli/runs_watch.h"
 #include "base/error.h"
 #include "base/nearest.h"
@@ -41,224 +40,30 @@
 namespace parajoule::cli {
 namespace {
 
-using report::Comparison;
-using report::Judgement;
-using report::Point;
 using std::filesystem::path;
 
 struct Arguments {
   std::string records;
   std::string run = "last";
-  std::size_t newest = 20;
-  bool all = false;
   bool json = false;
+  store::Provenance provenance = store::Provenance::hidden;
   std::vector<std::string> files;
   std::string wall;
   NotationArguments notation;
   int node = 0;
-  std::vector<std::string> sides;
-  std::vector<std::string> limits;
+  ListOptions listing;
   ExportOptions exporting;
   WatchOptions watch;
 };
-
-/// The record that a person names, of the given or the usual folder. Prints which ones are passed
-/// over because they cannot be read.
-std::filesystem::path named_record(const std::string& records, const std::string& word) {
-  return store::find_record(store::records_folder(records), word, [](const std::string& why) {
-    std::cerr << fmt::format("parajoule: {}; using the record before it\n", terminal::shown(why));
-  });
-}
-
-// parajoule runs compare: is the second set of runs worse than the first?
-
-/// Adds the side's simulated runs to `simulated`.
-std::vector<Point> side_of(const std::string& records, const std::string& side,
-                           std::vector<report::SimulatedRun>& simulated) {
-  report::ReportInput input;
-  if (std::filesystem::exists(side))
-    report::add_path(side, input);
-  else
-    report::add_path(named_record(records, side), input);
-  report::complete(input);
-  std::vector<std::string> lines = report::told(input.left_out);
-  lines.insert(lines.end(), input.missing.begin(), input.missing.end());
-  for (const std::string& line : lines)
-    std::cerr << fmt::format("parajoule: {}\n", terminal::shown(line));
-  if (input.rows.empty())
-    throw base::Error(base::Fault::input, fmt::format("'{}' contains no runs", side));
-  simulated.insert(simulated.end(), input.simulated.begin(), input.simulated.end());
-  std::vector<Point> points = report::distinct(report::grouped(input.rows));
-  for (const Point& point : points)
-    if (!point.partial.empty())
-      std::cerr << fmt::format(
-          "parajoule: {}: its energy is not compared, because it was metered for only a part of "
-          "the time ({})\n",
-          terminal::shown(point.series), terminal::shown(point.partial.front()));
-  return points;
-}
-
-/// What a limit comes to.
-std::string judgement_text(const Comparison& comparison, Judgement judgement) {
-  if (judgement == Judgement::worse) return "beyond the limit";
-  if (judgement == Judgement::within) return "within the limit";
-  if (comparison.configurations == 0)
-    return "cannot tell: no configuration has this number on both sides";
-  if (!comparison.half_width)
-    return "cannot tell: this needs repeated runs on both sides, or several configurations";
-  return "cannot tell: the 95 % interval contains the limit";
-}
-
-/// Of a quantity without a limit, as one would say it.
-std::string sentence_of(const Comparison& comparison, std::string_view what) {
-  if (!comparison.change_percent)
-    return fmt::format("The two sides have no configuration in common whose {} is known.", what);
-  const std::string change = report::change_text(comparison, what);
-  if (report::is_beyond_chance(comparison)) return fmt::format("The second {}.", change);
-  if (comparison.half_width)
-    return fmt::format("No difference in {} beyond chance: the second {}.", what, change);
-  return fmt::format(
-      "The second {}; how much of that is chance, only repeated runs on both sides can tell.",
-      change);
-}
-
-std::string_view word_of(Judgement judgement) {
-  if (judgement == Judgement::worse) return "worse";
-  return judgement == Judgement::within ? "within" : "unknown";
-}
-
-/// What was asked of a quantity, with the answer.
-struct ConditionAnswer {
-  std::string of;  ///< the limit as it was given, else the quantity
-  Comparison found;
-  Judgement judgement;
-};
-
-int status_of(const std::vector<ConditionAnswer>& answers) {
-  int status = launch::done;
-  for (const ConditionAnswer& answer : answers) {
-    if (answer.judgement == Judgement::worse) return launch::worse;
-    if (answer.judgement == Judgement::unknown) status = launch::cannot_tell;
-  }
-  return status;
-}
-
-/// docs/compare.schema.json.
-void tell_programs(const std::vector<Comparison>& all, const std::vector<ConditionAnswer>& answers,
-                   const std::string& basis) {
-  using Json = nlohmann::ordered_json;
-  Json quantities = Json::array(), judgements = Json::array();
-  for (const Comparison& each : all)
-    quantities.push_back({{"quantity", each.quantity},
-                          {"configurations", each.configurations},
-                          {"repeats", each.repeats},
-                          {"change_percent", each.change_percent},
-                          {"half_width_95_percent", each.half_width}});
-  for (const ConditionAnswer& answer : answers)
-    judgements.push_back({{"of", answer.of}, {"judgement", word_of(answer.judgement)}});
-  Json told = {{"format", "parajoule comparison"},
-               {"version", 1},
-               {"quantities", std::move(quantities)},
-               {"judgements", std::move(judgements)},
-               {"status", status_of(answers)}};
-  if (!basis.empty()) told["basis"] = basis;
-  std::cout << terminal::json_text(told, 1);
-}
-
-void tell_people(const std::vector<Comparison>& all, const std::vector<ConditionAnswer>& answers,
-                 bool limited) {
-  terminal::Table table({{"quantity"},
-                         {"configurations", terminal::Table::Align::right},
-                         {"repeats", terminal::Table::Align::right},
-                         {"change from first to second", terminal::Table::Align::right}});
-  for (const Comparison& each : all)
-    table.add({each.quantity, std::to_string(each.configurations), std::to_string(each.repeats),
-               report::change_text(each)});
-  if (!limited) {
-    const bool energy = all[0].change_percent || !all[1].change_percent;
-    std::cout << sentence_of(energy ? all[0] : all[1], energy ? "energy" : "time") << "\n\n";
-  }
-  std::cout << table.text(terminal::look_of(STDOUT_FILENO));
-  if (!limited) return;
-  for (const ConditionAnswer& answer : answers)
-    std::cout << fmt::format("{}: {}\n", answer.of, judgement_text(answer.found, answer.judgement));
-}
-
-/// Prints what differs, with intervals, then a line on each limit. Either side is a record, an id,
-/// a folder of records or a CSV of runs. Gives 0 if no limit is passed, 1 if one surely is, 7 if it
-/// cannot be told; where no limit is set, of more energy. Throws Error{usage, input} for what is
-/// none of those.
-int compare(const Arguments& arguments) {
-  const std::vector<std::string>& limits = arguments.limits;
-  std::vector<report::Limit> asked;
-  for (const std::string& text : limits) asked.push_back(report::limit_of(text));
-  std::vector<report::SimulatedRun> simulated;
-  const auto first = side_of(arguments.records, arguments.sides.at(0), simulated);
-  const auto second = side_of(arguments.records, arguments.sides.at(1), simulated);
-  std::string basis = simulated.empty() ? "" : report::basis_text(simulated);
-  if ((first.front().label == "simulated") != (second.front().label == "simulated"))
-    basis = "Only one side is simulated, and simulated runs are not compared with real ones.";
-  std::vector<Comparison> all;
-  for (const std::string_view name : report::compared_quantities())
-    all.push_back(report::compared(first, second, name));
-  std::vector<ConditionAnswer> answers;
-  for (std::size_t i = 0; i < asked.size(); ++i) {
-    const Comparison found = report::compared(first, second, asked[i].quantity);
-    answers.push_back({limits[i], found, report::judged(found, asked[i])});
-  }
-  if (asked.empty()) answers.push_back({all[0].quantity, all[0], report::judged(all[0])});
-  if (arguments.json)
-    tell_programs(all, answers, basis);
-  else
-    tell_people(all, answers, !limits.empty());
-  if (!arguments.json && !basis.empty()) std::cout << summary::indented(basis, 0);
-  return status_of(answers);
-}
-
-// The subcommands.
 
 /// Of the terminal that is written to.
 std::size_t own_columns() {
   return terminal::standard_output().columns().value_or(summary::most_columns);
 }
 
-/// Studies of the current folder keep their runs beside the other records: where to find them.
-std::string studies_beside(const path& folder) {
-  std::string told;
-  std::error_code failed;
-  for (const auto& study : std::filesystem::directory_iterator("studies", failed)) {
-    std::error_code same;
-    if (!study.is_directory(same) || std::filesystem::equivalent(study.path(), folder, same))
-      continue;
-    std::size_t count = 0;
-    try {
-      count = store::records_of_all(study.path()).size();
-    } catch (const base::Error&) {  // only a hint: whoever may not read it does without
-    }
-    if (count > 0)
-      told += fmt::format("{} more run{} in a study: parajoule runs list --records {}\n", count,
-                          count == 1 ? "" : "s",
-                          terminal::shown(base::shell_word(study.path().string())));
-  }
-  return told;
-}
-
 int list(const Arguments& arguments) {
-  const path folder = store::records_folder(arguments.records);
-  const std::vector<path> files = store::records_of_all(folder);
-  const std::string elsewhere = arguments.records.empty() ? studies_beside(folder) : "";
-  if (files.empty()) {
-    std::cout << fmt::format("no records in the folder '{}'\n", terminal::shown(folder.string()))
-              << elsewhere;
-    return 0;
-  }
-  const std::size_t count = arguments.all ? files.size() : std::min(files.size(), arguments.newest);
-  std::cout << summary::list_text(std::span(files).first(count), terminal::look_of(STDOUT_FILENO),
-                                  own_columns());
-  if (count < files.size())
-    std::cout << fmt::format("the newest {} of {} runs; --all lists all\n", count, files.size());
-  std::cout << elsewhere;
-  return 0;
+  list_runs(arguments.records, arguments.listing, own_columns());
+  return launch::done;
 }
 
 int print_run(const path& file) {
@@ -277,7 +82,7 @@ int print_changed_run(const path& file) {
 int show(const Arguments& arguments) {
   const path file = named_record(arguments.records, arguments.run);
   if (!arguments.json) return print_run(file);
-  std::cout << exports::run_json(run::load_job(file));
+  std::cout << exports::run_json(run::load_job(file), arguments.provenance);
   return launch::done;
 }
 
@@ -363,6 +168,43 @@ void refuse_unknown(const std::vector<std::string>& words) {
                                                       base::hint(words.front(), known)));
 }
 
+CLI::Option* add_provenance_flag(CLI::App& command, store::Provenance& provenance) {
+  return command.add_flag_callback(
+      "--provenance", [&provenance] { provenance = store::Provenance::shown; },
+      "also give the user, folder, git commit and Slurm account");
+}
+
+void add_list_options(CLI::App& listing, ListOptions& options) {
+  add_typed(listing, "--newest", options.newest, "N",
+            "number of runs, the newest first (default: 20, but all for totals, JSON and CSV)")
+      ->check(terminal::within(1, 1'000'000));
+  listing.add_flag("--all", options.all, "list all runs");
+  add_typed(listing, "--since", options.since, "TIME",
+            "only runs that began then or later, in UTC: 2026-01-05, monday, 7d");
+  add_typed(listing, "--until", options.until, "TIME",
+            "only runs that began until then; a day or month is included");
+  const auto add_filter = [&](const char* option, auto& texts, const char* help) {
+    add_typed(listing, option, texts, "NAME", help)
+        ->expected(1)
+        ->allow_extra_args(false)
+        ->take_all();
+  };
+  add_filter("--name", options.names, "only runs of exactly this name; may be repeated");
+  add_filter("--user", options.users, "the same for their user");
+  add_filter("--project", options.projects,
+             "the same for their Slurm account, or else the name of their working folder");
+  listing.add_flag("--total", options.total, "add up energy, cost, CO2 and the largest waste");
+  add_typed(listing, "--by", options.by, "KEY",
+            "a total for each name, user, project, day, week or month");
+  add_typed(listing, "--price", options.rates.price, "X", "price of a kWh, for runs that have none")
+      ->check(terminal::within(0, 1e9));
+  add_typed(listing, "--carbon", options.rates.carbon, "G", "the same for grams of CO2 per kWh")
+      ->check(terminal::within(0, 1e9));
+  listing.add_flag("--json", options.json, "print JSON, for programs: docs/totals.md");
+  listing.add_flag("--csv", options.csv, "print CSV")->excludes("--json");
+  add_provenance_flag(listing, options.provenance);
+}
+
 void add_export_options(CLI::App& exporting, Arguments& arguments, const std::string& which) {
   add_typed(exporting, "run", arguments.run, "RUN", which);
   exporting.add_flag("--csv", arguments.exporting.csv,
@@ -384,6 +226,7 @@ void add_export_options(CLI::App& exporting, Arguments& arguments, const std::st
   add_typed(exporting, "--to", arguments.exporting.to, "PATH",
             "folder for --csv, file for --json, instead of standard output")
       ->check(terminal::wrong_name);
+  add_provenance_flag(exporting, arguments.exporting.provenance);
 }
 
 void add_watch_options(CLI::App& watching, Arguments& arguments, const std::string& which) {
@@ -397,20 +240,6 @@ void add_watch_options(CLI::App& watching, Arguments& arguments, const std::stri
   watching.add_flag("--once", arguments.watch.once, "print the whole view once, also in a pipe");
 }
 
-void add_compare_options(CLI::App& comparing, Arguments& arguments) {
-  add_typed(comparing, "sides", arguments.sides, "FIRST SECOND",
-            "records, ids, folders of records, CSV of runs")
-      ->required()
-      ->expected(2);
-  add_typed(comparing, "--fail-if", arguments.limits, "LIMIT",
-            "a limit, \"energy_joules>+3%\": exit status 1 if it is exceeded, 7 if the runs "
-            "cannot tell; may be repeated")
-      ->expected(1)
-      ->take_all();
-  comparing.add_flag("--json", arguments.json,
-                     "print JSON, for programs: docs/compare.schema.json");
-}
-
 void add_join_options(CLI::App& joining, Arguments& arguments, const std::string& which) {
   add_typed(joining, "run", arguments.run, "RUN", which);
   add_typed(joining, "--wall", arguments.wall, "FILE",
@@ -422,6 +251,12 @@ void add_join_options(CLI::App& joining, Arguments& arguments, const std::string
 }
 
 }  // namespace
+
+std::filesystem::path named_record(const std::string& records, const std::string& word) {
+  return store::find_record(store::records_folder(records), word, [](const std::string& why) {
+    std::cerr << fmt::format("parajoule: {}; using the record before it\n", terminal::shown(why));
+  });
+}
 
 void add_runs(CLI::App& app, Chosen& chosen) {
   CLI::App* runs =
@@ -441,11 +276,8 @@ void add_runs(CLI::App& app, Chosen& chosen) {
     choose(*command, chosen, [arguments, action] { return action(*arguments); });
     return command;
   };
-  CLI::App* listing = add("list", "list runs, one per line, newest first", list);
-  add_typed(*listing, "--newest", arguments->newest, "N",
-            "number of runs to list, the newest first (default: 20)")
-      ->check(terminal::within(1, 1'000'000));
-  listing->add_flag("--all", arguments->all, "list all runs");
+  add_list_options(*add("list", "list runs, newest first, or add them up", list),
+                   arguments->listing);
 
   const std::string which =
       "a record's path, a run's id or its beginning, a name (its last run), or last (the default)";
@@ -453,6 +285,7 @@ void add_runs(CLI::App& app, Chosen& chosen) {
   add_typed(*showing, "run", arguments->run, "RUN", which);
   showing->add_flag("--json", arguments->json,
                     "print JSON, for programs: docs/measure.schema.json");
+  add_provenance_flag(*showing, arguments->provenance)->needs("--json");
 
   add_watch_options(*add("watch", "show a running job live; q ends the view", show_live),
                     *arguments, which);
@@ -470,9 +303,7 @@ void add_runs(CLI::App& app, Chosen& chosen) {
       *add("join", "add to a record what a wall meter or Slurm counted meanwhile", join_later),
       *arguments, which);
 
-  add_compare_options(
-      *add("compare", "compare two sets of runs: is the second worse than the first?", compare),
-      *arguments);
+  add_runs_compare(*runs, chosen);
 
   CLI::App* merging = add("merge", "merge the records of a job's nodes into one", merge_records);
   add_typed(*merging, "files", arguments->files, "FILE...",

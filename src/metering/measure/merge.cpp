@@ -2,8 +2,10 @@
 
 #include <cerrno>
 #include <cstring>
+#include <set>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include "base/error.h"
@@ -12,7 +14,9 @@
 #include "metering/store/database.h"
 #include "metering/store/file_name.h"
 #include "metering/store/folder.h"
+#include "metering/store/found_run.h"
 #include "metering/store/insert.h"
+#include "metering/store/open_record.h"
 #include "metering/store/schema.h"
 
 namespace parajoule::measure {
@@ -33,6 +37,18 @@ std::int64_t copy_table(const store::Reader& from, const store::Database& to) {
   return count;
 }
 
+/// The merged records stay, so a total must know not to count them again.
+void add_merged_ids(const store::Reader& whole, const store::Database& database) {
+  std::set<std::string> ids;
+  for (const path& file : whole.contents().files())
+    if (const auto run = store::peek_run(file)) ids.insert(run->id);
+  ids.erase(whole.run().id);
+  if (ids.empty()) return;
+  const store::Setting setting{std::string(merged_from_key), fmt::to_string(fmt::join(ids, " ")),
+                               "found"};
+  store::insert<store::Setting>(database, std::span(&setting, 1));
+}
+
 void write_merged(const store::Reader& whole, const path& file) {
   const store::Database database(
       file, {.access = store::Database::Access::create, .called = whole.path()});
@@ -42,6 +58,7 @@ void write_merged(const store::Reader& whole, const path& file) {
   store::insert<store::Run>(database, std::span(&run, 1));
   std::apply([&](const auto&... rows) { (store::insert(database, std::span(rows)), ...); },
              whole.contents().small_tables());
+  add_merged_ids(whole, database);
   const store::SummedRows summed{
       copy_table<store::Reading>(whole, database), copy_table<store::Phase>(whole, database),
       copy_table<store::Step>(whole, database), whole.contents().extent()};
@@ -68,18 +85,21 @@ bool name_it(const path& file, const path& name) {
                                                           name.string(), std::strerror(code)));
 }
 
-/// An earlier merge of fewer nodes may have settings or readings that were added later, so it is
-/// kept under a name that is no record's.
-void set_incomplete_merge_aside(const store::Reader& whole, const path& folder) {
+/// Returns whether the folder has a merge of all nodes. One of fewer nodes may have settings or
+/// readings that were added later, so it is kept under a name that is no record's.
+bool keep_only_complete_merge(const store::Reader& whole, const path& folder) {
+  bool has_complete_merge = false;
   for (const path& file : store::records_in(folder)) {
-    if (!file.stem().string().ends_with("-" + whole.run().id)) continue;
+    if (store::id_of(file) != whole.run().id) continue;
     const auto merged = merged_parts_of(store::Reader(file));
-    if (merged && *merged < whole.contents().files().size())
-      if (rename(file.c_str(), (file.string() + ".incomplete").c_str()) != 0)
-        throw base::Error(
-            base::Fault::environment,
-            fmt::format("cannot replace the record '{}': {}", file.string(), std::strerror(errno)));
+    if (!merged) continue;
+    if (*merged >= whole.contents().files().size())
+      has_complete_merge = true;
+    else if (rename(file.c_str(), (file.string() + ".incomplete").c_str()) != 0)
+      throw base::Error(base::Fault::environment, fmt::format("cannot replace the record '{}': {}",
+                                                              file.string(), std::strerror(errno)));
   }
+  return has_complete_merge;
 }
 
 }  // namespace
@@ -101,13 +121,14 @@ std::optional<path> merge(std::span<const path> files, const path& folder) {
   draft += fmt::format(".{}.{}", store::random_id(), getpid());
   try {
     write_merged(whole, draft);
-    set_incomplete_merge_aside(whole, folder);
+    if (!keep_only_complete_merge(whole, folder))
+      return name_it(draft, name) ? std::optional(name) : std::nullopt;
   } catch (...) {
     unlink(draft.c_str());
     throw;
   }
-  if (!name_it(draft, name)) return {};
-  return name;
+  unlink(draft.c_str());
+  return {};
 }
 
 }  // namespace parajoule::measure
