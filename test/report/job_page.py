@@ -96,12 +96,12 @@ def two_versions(bench: Bench) -> None:
 
 def unequal_length(bench: Bench) -> None:
     """The short run has the cheaper steps, but its start makes a sample of the whole run dearer."""
-    phases = {"data_wait": 0, "exposed_communication": 0, "update": 0, "begin": 30}
+    phases = {"data_wait": 0, "exposed_communication": 0, "update": 0, "evaluation": 0, "begin": 30}
     job(bench, "long", "", steps=40, forward=0.4, backward=0.8, **phases)
     job(bench, "short", "", forward=0.3, backward=0.6, **phases)
     page, _ = bench.report("long", "short")
-    assert page["answer"][0] == "short took 25 % less energy per sample than long.", page["answer"]
-    assert "It also took 25 % less time per sample." in page["answer"], page["answer"]
+    assert page["answer"][0].startswith("short took 25 % less energy than long ("), page["answer"]
+    assert any(said.startswith("It took 25 % less time") for said in page["answer"]), page["answer"]
     before, after, _ = numbers_after("| backward |", bench)
     assert math.isclose(after / before, 0.75, rel_tol=0.02) and "| start |" not in seen_by_a_person(bench)
 
@@ -116,7 +116,7 @@ def unrelated(bench: Bench) -> None:
     for steps, (name, script, more) in enumerate((("d", "cv/src/main.py", ""), ("e", "asr/src/main.py", ""),
                                                   ("f", "./main.py", ""), ("g", "main.py", tokens)), 3):
         job(bench, name, as_command(f"python {script}") + ranks + more, steps=steps)
-    assert "per sample" in bench.report("d", "f")[0]["answer"][0]
+    assert bench.report("d", "f")[0]["verdict"]["unit"] == "sample"
     for pair in ("de", "fg"):
         assert "Nothing says that these runs did equal work" in bench.report(*pair)[0]["answer"][1]
 
@@ -131,7 +131,8 @@ def interrupted(bench: Bench) -> None:
     assert bench.report(cut)[0]["title"].endswith("job (interrupted)") and "could not be used" not in bench.output
     assert bench.run("runs", "compare", whole[0], cut)[0] == 2
     job(bench, "trial", "UPDATE run SET state = 'stopped'", steps=3, backward=2)
-    assert bench.report(*whole, "trial")[0]["answer"][0].endswith("less energy per sample than trial (interrupted).")
+    assert re.match(r"trial \(interrupted\) took \d+ % more energy than job",
+                    bench.report(*whole, "trial")[0]["answer"][0])
 
 
 def last_in_tensorboard(folder: pathlib.Path, tag: str) -> float:

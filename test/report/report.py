@@ -268,10 +268,12 @@ def which_is_cheaper(bench):
                   backward=0.6 * factor)
     page, sections = bench.report("runs")
     rows = {row["run"]: row["energy_kwh"] for row in table(sections["runs"], "runs")}
-    saved = 100 * (1 - rows["fast"] / rows["slow"])
-    found = re.match(r"fast takes ([\d.]+) ± [\d.]+ % less energy than slow\.$", page["supported"][0])
-    assert found and abs(float(found[1]) - saved) < 1, (saved, page["supported"])
-    assert page["supported"][1].startswith("That is more than chance"), page["supported"]
+    start = (1 + 0.2) * (4 * WATTS["idle"] + HOST) / 3.6e6
+    more = 100 * ((rows["slow"] - start) / (rows["fast"] - start) - 1)
+    found = re.match(r"slow took (\d+) % more energy than fast \(\d+ to \d+\) for equal work\.$",
+                     page["supported"][0])
+    assert found and abs(float(found[1]) - more) < 1, (more, page["supported"])
+    assert "The 95 % interval covers the scatter between 3 runs of each." in page["supported"], page
     status, output, _ = bench.run("runs", "compare", *(f"{side}" for side in ("runs", "runs")))
     assert status == 0 and output.startswith("No difference in energy beyond chance"), output
 

@@ -105,6 +105,35 @@ std::int64_t Job::known_sum(std::int64_t Attempt::*count) const {
   return std::ranges::any_of(attempts, lacks_it) ? 0 : sum(count);
 }
 
+std::optional<Work> Job::work() const {
+  if (sum(&Attempt::steps) <= 0) return {};
+  // What cannot be added up is that of the attempt with the most steps.
+  const Attempt& longest = *std::ranges::max_element(attempts, {}, &Attempt::steps);
+  Work work{
+      .steps = double(sum(&Attempt::steps)),
+      .samples = double(known_sum(&Attempt::samples)),
+      .recurring = {.periods = longest.recurring.periods, .scatter = longest.recurring.scatter}};
+  const auto trained = double(
+      std::ranges::count_if(attempts, [](const Attempt& attempt) { return attempt.steps > 0; }));
+  const auto places = double(known_sum(&Attempt::tokens));
+  for (const Attempt& attempt : attempts) {
+    if (attempt.steps <= 0) continue;
+    const double padding = attempt.padding.value_or(longest.padding.value_or(0));
+    if (places > 0) work.tokens += double(attempt.tokens) * (1 - padding);
+    work.recurring.activities += attempt.recurring.activities;
+    work.once += (attempt.cost + attempt.recurring.activities.total() * -1) * (1 / trained);
+  }
+  if (work.tokens > 0 && longest.padding) work.padding = 1 - work.tokens / places;
+  return work;
+}
+
+std::optional<Work> Job::work_of_last_record() const {
+  Job last{.attempts = attempts};
+  std::erase_if(last.attempts,
+                [&](const Attempt& attempt) { return attempt.run_id != attempts.back().run_id; });
+  return last.work();
+}
+
 Conversions Job::conversions() const {
   Conversions latest;
   for (const JobRecord& record : records)

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "analysis/run/attribution.h"
+#include "analysis/run/work.h"
 #include "metering/energy/account.h"
 #include "metering/store/reader.h"
 
@@ -55,6 +56,8 @@ struct Attempt {
   Cost cost = {};
   Cost in_steps = {};
   Cost start_up = {};  ///< until the last rank's first phase
+  RecurringCosts recurring = {};
+  std::optional<double> padding = {};  ///< its share of `tokens`
 
   bool has_checkpoint = false;
   /// The work after its last checkpoint, if its death would lose that.
@@ -135,6 +138,10 @@ struct Job {
 
   /// Returns the samples or tokens of all attempts, or 0 if one with steps does not know them.
   std::int64_t known_sum(std::int64_t Attempt::*count) const;
+
+  /// These return the work of all attempts, or of those in the last record; none without steps.
+  std::optional<Work> work() const;
+  std::optional<Work> work_of_last_record() const;
 
   template <class Value>
   Value sum(Value Attempt::*member) const {

@@ -67,6 +67,10 @@ Attempt analyse_attempt(RecordRows& rows, Run& run, store::Standing standing) {
   attempt.samples = training.samples;
   attempt.tokens = training.tokens;
   attempt.in_steps = training.step() * double(training.steps);
+  attempt.recurring = load_recurring_costs(rows, run, attempt);
+  // The trainer fills every row with text.
+  if (!run.is_command()) attempt.padding = 0;
+  if (training.conditions) attempt.padding = training.conditions->padding;
   std::vector<const ProcessSums*> ranks;
   for (const Rank& rank : training.ranks) {
     attempt.processes.push_back(rank.process);

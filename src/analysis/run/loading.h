@@ -126,6 +126,9 @@ void load_attribution(const RecordRows& rows, Run& run);                 // load
 std::vector<Stage> load_stages(const RecordRows& rows, const Run& run);  // load_stages.cpp
 SteadyState load_steady_state(const RecordRows& rows, const Run& run);   // load_steady.cpp
 Utilisation load_utilisation(const RecordRows& rows, const Run& run);    // load_utilisation.cpp
+/// `attempt` has its cost and its stalls.
+RecurringCosts load_recurring_costs(const RecordRows& rows, const Run& run,
+                                    const Attempt& attempt);  // load_recurring.cpp
 /// Adds the stack samples and the conditions of a program.
 void load_program(const RecordRows& rows, Training& training);  // load_program.cpp
 

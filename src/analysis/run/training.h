@@ -151,7 +151,7 @@ struct Training {
   std::size_t rank_count() const { return all_ranks > 0 ? std::size_t(all_ranks) : ranks.size(); }
   /// A mean step without pauses, compilation and warm-up: its wall time, and all ranks' energy.
   Cost step() const;
-  /// The part of a step for one sample, or one token. This is the "energy per sample" everywhere.
+  /// The part of a step for one sample, or one token with padding. `Work` adds the pauses.
   std::optional<Cost> sample() const;
   std::optional<Cost> token() const;
   /// It is estimated from a sample of the batches.

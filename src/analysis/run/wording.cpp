@@ -9,6 +9,7 @@
 
 #include "metering/store/settings.h"
 #include "runs/terminal/numbers.h"
+#include "runs/terminal/units.h"
 
 namespace parajoule::run {
 namespace {
@@ -145,6 +146,20 @@ std::string energies_text(const Run& run, const Cost& cost) {
   add(run.whole.totals.modelled);
   add(run.whole.totals.simulated);
   return listed(texts);
+}
+
+std::string work_text(WorkUnit unit, double count) {
+  const std::string number = terminal::units::count_in_words(count);
+  return fmt::format("{} {}{}", number, noun_of(unit), number == "1" ? "" : "s");
+}
+
+std::string_view work_coverage_text(WorkUnit unit) {
+  return unit == WorkUnit::token ? "unpadded, in the loop" : "in the loop";
+}
+
+std::string unit_cost_sentence(WorkUnit unit, const std::string& amount) {
+  return fmt::format("A {}{} took {}, with the pauses that recur.", noun_of(unit),
+                     unit == WorkUnit::token ? " without padding" : "", amount);
 }
 
 std::string saving_text(const Run& run, const Finding& finding) {

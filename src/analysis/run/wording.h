@@ -27,6 +27,13 @@ std::string coverage_text(const Run& run, energy::Label label);
 /// "2.45 ± 1.22 mJ modelled" for each label of the run, as uncertain as its total.
 std::string energies_text(const Run& run, const Cost& cost);
 
+/// "2 billion tokens", "40 steps".
+std::string work_text(WorkUnit unit, double count);
+/// What `Work::cost_per` covers: "in the loop".
+std::string_view work_coverage_text(WorkUnit unit);
+/// The same as a sentence, around an `amount` such as "2.60 mJ".
+std::string unit_cost_sentence(WorkUnit unit, const std::string& amount);
+
 /// "up to 262.7 J modelled, 27 % of the run's energy"; empty if that is unknown.
 std::string saving_text(const Run& run, const Finding& finding);
 

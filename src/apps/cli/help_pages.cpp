@@ -41,7 +41,7 @@ std::vector<HelpPage> measuring_pages() {
        "parajoule runs watch"},
       {"parajoule runs export", "parajoule runs export last --csv --to tables"},
       {"parajoule runs compare",
-       "parajoule runs compare before/ after/ --fail-if 'energy_joules>+3%'"},
+       "parajoule runs compare before/ after/ --fail-if 'joules_for_equal_work>+3%'"},
       {"parajoule report",
        "parajoule report last\n"
        "parajoule report records --to comparison",

@@ -14,6 +14,7 @@
 #include "analysis/show/exports/measure_fields.h"
 #include "analysis/show/report/comparison.h"
 #include "analysis/show/report/report_input.h"
+#include "analysis/show/report/work_verdict.h"
 #include "analysis/show/summary/energy_text.h"
 #include "analysis/show/summary/run_text.h"
 #include "analysis/show/summary/told.h"
@@ -41,9 +42,14 @@ struct CompareArguments {
   bool json = false;
 };
 
+struct ComparedSide {
+  std::vector<Point> points;
+  std::vector<report::RunDigest> digests;
+};
+
 /// Adds the side's simulated runs to `simulated`.
-std::vector<Point> side_of(const std::string& records, const std::string& side,
-                           std::vector<report::SimulatedRun>& simulated) {
+ComparedSide side_of(const std::string& records, const std::string& side,
+                     std::vector<report::SimulatedRun>& simulated) {
   report::ReportInput input;
   if (std::filesystem::exists(side))
     report::add_path(side, input);
@@ -64,15 +70,32 @@ std::vector<Point> side_of(const std::string& records, const std::string& side,
           "parajoule: {}: its energy is not compared, because it was metered for only a part of "
           "the time ({})\n",
           terminal::shown(point.series), terminal::shown(point.partial.front()));
-  return points;
+  return {std::move(points), std::move(input.digests)};
+}
+
+/// A side is called by its runs' name, or else as the command line has it.
+std::optional<report::WorkVerdict> verdict_on_sides(const ComparedSide& first,
+                                                    const ComparedSide& second,
+                                                    const std::vector<std::string>& words) {
+  if (first.points.size() != 1 || second.points.size() != 1) return {};
+  const Point &a = first.points.front(), &b = second.points.front();
+  std::vector<std::string> names = {a.series, b.series};
+  if (names[0] == names[1]) names = words;
+  if (names[0] == names[1]) names = {"the first", "the second"};
+  return report::work_verdict({names[0], &a, report::repeats_of(a, first.digests)},
+                              {names[1], &b, report::repeats_of(b, second.digests)});
 }
 
 /// What a limit comes to.
 std::string judgement_text(const Comparison& comparison, Judgement judgement) {
   if (judgement == Judgement::worse) return "beyond the limit";
   if (judgement == Judgement::within) return "within the limit";
+  if (comparison.configurations == 0 && comparison.quantity == report::equal_work)
+    return "cannot tell: each side needs one version of the same training, with a whole energy";
   if (comparison.configurations == 0)
     return "cannot tell: no configuration has this number on both sides";
+  if (!comparison.half_width && comparison.quantity == report::equal_work)
+    return "cannot tell: this needs repeated runs on both sides";
   if (!comparison.half_width)
     return "cannot tell: this needs repeated runs on both sides, or several configurations";
   return "cannot tell: the 95 % interval contains the limit";
@@ -103,6 +126,14 @@ struct ConditionAnswer {
   Judgement judgement;
 };
 
+/// All that the command prints.
+struct SidesCompared {
+  std::optional<report::WorkVerdict> verdict;
+  std::vector<Comparison> quantities = {};  ///< That of the verdict comes last.
+  std::vector<ConditionAnswer> answers = {};
+  std::string basis = {};
+};
+
 int status_of(const std::vector<ConditionAnswer>& answers) {
   int status = launch::done;
   for (const ConditionAnswer& answer : answers) {
@@ -113,8 +144,8 @@ int status_of(const std::vector<ConditionAnswer>& answers) {
 }
 
 /// docs/compare.schema.json.
-void tell_programs(const std::vector<Comparison>& all, const std::vector<ConditionAnswer>& answers,
-                   const std::string& basis) {
+void tell_programs(const SidesCompared& compared) {
+  const auto& [verdict, all, answers, basis] = compared;
   using Json = nlohmann::ordered_json;
   Json quantities = Json::array(), judgements = Json::array();
   for (const Comparison& each : all)
@@ -131,11 +162,12 @@ void tell_programs(const std::vector<Comparison>& all, const std::vector<Conditi
                {"judgements", std::move(judgements)},
                {"status", status_of(answers)}};
   if (!basis.empty()) told["basis"] = basis;
+  if (verdict) told["verdict"] = report::verdict_json(*verdict);
   std::cout << terminal::json_text(told, 1);
 }
 
-void tell_people(const std::vector<Comparison>& all, const std::vector<ConditionAnswer>& answers,
-                 bool limited) {
+void tell_people(const SidesCompared& compared, bool limited) {
+  const auto& [verdict, all, answers, basis] = compared;
   terminal::Table table({{"quantity"},
                          {"configurations", terminal::Table::Align::right},
                          {"repeats", terminal::Table::Align::right},
@@ -143,20 +175,27 @@ void tell_people(const std::vector<Comparison>& all, const std::vector<Condition
   for (const Comparison& each : all)
     table.add({each.quantity, std::to_string(each.configurations), std::to_string(each.repeats),
                report::change_text(each)});
-  if (!limited) {
+  if (verdict) {
+    for (const std::string& sentence : report::sentences_of(*verdict))
+      std::cout << base::without_controls(sentence) << '\n';
+    std::cout << '\n';
+  } else if (!limited) {
     const bool energy = all[0].change_percent || !all[1].change_percent;
     std::cout << sentence_of(energy ? all[0] : all[1], energy ? "energy" : "time") << "\n\n";
   }
   std::cout << table.text(terminal::look_of(STDOUT_FILENO));
-  if (!limited) return;
-  for (const ConditionAnswer& answer : answers)
-    std::cout << fmt::format("{}: {}\n", answer.of, judgement_text(answer.found, answer.judgement));
+  if (verdict) std::cout << "All but the last cover whole runs, with their start.\n";
+  if (limited)
+    for (const ConditionAnswer& answer : answers)
+      std::cout << fmt::format("{}: {}\n", answer.of,
+                               judgement_text(answer.found, answer.judgement));
+  if (!basis.empty()) std::cout << summary::indented(basis, 0);
 }
 
 /// Prints what differs, with intervals, then a line on each limit. Either side is a record, an id,
 /// a folder of records or a CSV of runs. Gives 0 if no limit is passed, 1 if one surely is, 7 if it
-/// cannot be told; where no limit is set, of more energy. Throws Error{usage, input} for what is
-/// none of those.
+/// cannot be told; where no limit is set, of more energy by the verdict, or else in whole runs.
+/// Throws Error{usage, input} for what is none of those.
 int compare(const CompareArguments& arguments) {
   const std::vector<std::string>& limits = arguments.limits;
   std::vector<report::Limit> asked;
@@ -164,23 +203,25 @@ int compare(const CompareArguments& arguments) {
   std::vector<report::SimulatedRun> simulated;
   const auto first = side_of(arguments.records, arguments.sides.at(0), simulated);
   const auto second = side_of(arguments.records, arguments.sides.at(1), simulated);
-  std::string basis = simulated.empty() ? "" : report::basis_text(simulated);
-  if ((first.front().label == "simulated") != (second.front().label == "simulated"))
+  SidesCompared compared{.verdict = verdict_on_sides(first, second, arguments.sides)};
+  auto& [verdict, all, answers, basis] = compared;
+  if (!simulated.empty()) basis = report::basis_text(simulated);
+  if ((first.points.front().label == "simulated") != (second.points.front().label == "simulated"))
     basis = "Only one side is simulated, and simulated runs are not compared with real ones.";
-  std::vector<Comparison> all;
   for (const std::string_view name : report::compared_quantities())
-    all.push_back(report::compared(first, second, name));
-  std::vector<ConditionAnswer> answers;
+    all.push_back(report::compared(first.points, second.points, name));
+  if (verdict) all.push_back(report::comparison_of(verdict->found));
   for (std::size_t i = 0; i < asked.size(); ++i) {
-    const Comparison found = report::compared(first, second, asked[i].quantity);
+    const auto known = std::ranges::find(all, asked[i].quantity, &Comparison::quantity);
+    const Comparison found = known == all.end() ? Comparison{asked[i].quantity} : *known;
     answers.push_back({limits[i], found, report::judged(found, asked[i])});
   }
-  if (asked.empty()) answers.push_back({all[0].quantity, all[0], report::judged(all[0])});
+  if (const Comparison& main = verdict ? all.back() : all.front(); asked.empty())
+    answers.push_back({main.quantity, main, report::judged(main)});
   if (arguments.json)
-    tell_programs(all, answers, basis);
+    tell_programs(compared);
   else
-    tell_people(all, answers, !limits.empty());
-  if (!arguments.json && !basis.empty()) std::cout << summary::indented(basis, 0);
+    tell_people(compared, !limits.empty());
   return status_of(answers);
 }
 
@@ -189,9 +230,10 @@ void add_compare_options(CLI::App& comparing, CompareArguments& arguments) {
             "records, ids, folders of records, CSV of runs")
       ->required()
       ->expected(2);
-  add_typed(comparing, "--fail-if", arguments.limits, "LIMIT",
-            "a limit, \"energy_joules>+3%\": exit status 1 if it is exceeded, 7 if the runs "
-            "cannot tell; may be repeated")
+  add_typed(
+      comparing, "--fail-if", arguments.limits, "LIMIT",
+      "a limit, \"joules_for_equal_work>+3%\": exit status 1 if it is exceeded, 7 if the runs "
+      "cannot tell; may be repeated")
       ->expected(1)
       ->take_all();
   comparing.add_flag("--json", arguments.json,

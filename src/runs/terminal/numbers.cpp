@@ -51,6 +51,12 @@ std::string to_digits(double value, int digits) {
   return fmt::format("{:.{}f}", value, value == 0 ? digits - 1 : decimals(value, digits, 17));
 }
 
+double to_two_digits(double value) {
+  if (value == 0 || !std::isfinite(value)) return value;
+  const double unit = std::pow(10.0, std::floor(std::log10(std::abs(value))) - 1);
+  return std::round(value / unit) * unit;
+}
+
 std::string three_digits(double value) { return fmt::format("{:.{}f}", value, decimals(value, 3)); }
 
 std::string rounded(double value) {

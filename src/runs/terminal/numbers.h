@@ -22,6 +22,9 @@ int decimals(double value, int digits, int most = 8);
 /// Rounded to so many digits, and never with an exponent.
 std::string to_digits(double value, int digits);
 
+/// Returns 1200 for 1234.
+double to_two_digits(double value);
+
 /// Three digits of a prediction: 0.290, 29.6, 1234, 0.
 std::string three_digits(double value);
 

@@ -134,6 +134,16 @@ json gpu_json(const run::Run& run, const run::Node& node, const run::Gpu& gpu) {
           {"slowed_by_limit", gpu.slowed_by_limit}};
 }
 
+json work_json(const run::Run& run) {
+  const auto work = run.job.work_of_last_record();
+  if (!work) return nullptr;
+  const run::WorkUnit unit = work->unit();
+  return {{"unit", run::noun_of(unit)},
+          {"count", work->count(unit)},
+          {"per_unit", cost_json(run, work->cost_per(unit))},
+          {"once", cost_json(run, work->once)}};
+}
+
 }  // namespace
 
 json training_json(const run::Run& run) {
@@ -161,6 +171,7 @@ json training_json(const run::Run& run) {
           {"step", cost_json(run, training.step())},
           {"sample", cost_json(run, training.sample())},
           {"token", cost_json(run, training.token())},
+          {"work", work_json(run)},
           {"flops_per_token",
            utilisation.flops_per_token > 0 ? json(utilisation.flops_per_token) : json()},
           {"utilisation", utilisation.share},

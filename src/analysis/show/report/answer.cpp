@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <functional>
 
 #include <fmt/format.h>
 
@@ -27,16 +26,31 @@ using Sentences = std::vector<std::string>;
 struct Way {
   std::string name;
   Series series;
+  Repeats runs = {};  ///< only if the series has one configuration
 };
 
 struct Asked {
   std::string_view quantity;
   std::string what;
-  std::string time = "time";
 };
 
-/// Energies are compared for equal work; without energies, times are.
+std::optional<WorkVerdict> verdict_on_ways(const Way& a, const Way& b) {
+  return work_verdict({a.name, &a.series.points.front(), a.runs},
+                      {b.name, &b.series.points.front(), b.runs});
+}
+
+Comparison compared_ways(const Way& a, const Way& b, const Asked& asked) {
+  if (asked.quantity != equal_work) return compared(a.series, b.series, asked.quantity);
+  const auto verdict = verdict_on_ways(a, b);
+  return verdict ? comparison_of(verdict->found) : Comparison();
+}
+
+/// Trainings get the verdict. Of other runs, only the totals are known; without energies, their
+/// times are compared.
 Asked asked_of(const std::vector<Way>& ways) {
+  if (std::ranges::all_of(ways,
+                          [&](const Way& way) { return bool(verdict_on_ways(ways[0], way)); }))
+    return {equal_work, "energy for equal work"};
   bool energy = true, samples = true;
   double least = INFINITY, most = 0;
   for (const Way& way : ways)
@@ -70,12 +84,12 @@ std::string sureness(const Comparison& found, bool simulated) {
 }
 
 /// What the thriftier one takes in time, if that is more than chance.
-void add_time(const Way& dearer, const Way& cheaper, const Asked& asked, Sentences& said) {
+void add_time(const Way& dearer, const Way& cheaper, Sentences& said) {
   const Comparison time = compared(dearer.series, cheaper.series, "wall_seconds");
   if (!time.change_percent || (time.half_width && !is_beyond_chance(time))) return;
   if (std::fabs(*time.change_percent) < 0.5) return;
   said.push_back(fmt::format("{} {}.", *time.change_percent < 0 ? "It also" : "But it",
-                             change_text(time, asked.time)));
+                             change_text(time, "time")));
 }
 
 /// Whether the error is higher on average over the configurations that both have.
@@ -107,6 +121,13 @@ void add_error(const Way& dearer, const Way& cheaper, Sentences& said) {
                              dearer.name, b.error->mean, a.error->mean));
 }
 
+Sentences of_verdict(const WorkVerdict& verdict, const Way& a, const Way& b) {
+  Sentences said = sentences_of(verdict);
+  const bool second = verdict.found.energy.percent < 0;
+  add_error(second ? a : b, second ? b : a, said);
+  return said;
+}
+
 Sentences of_two(const Way& a, const Way& b, const Asked& asked) {
   const Comparison found = compared(a.series, b.series, asked.quantity);
   if (!found.change_percent) return {};
@@ -121,7 +142,7 @@ Sentences of_two(const Way& a, const Way& b, const Asked& asked) {
   Sentences said = {
       fmt::format("{} {} than {}.", cheaper.name, change_text(saved, asked.what), dearer.name),
       sureness(saved, simulated)};
-  if (asked.what != asked.time) add_time(dearer, cheaper, asked, said);
+  if (asked.quantity != "wall_seconds") add_time(dearer, cheaper, said);
   add_error(dearer, cheaper, said);
   return said;
 }
@@ -138,13 +159,12 @@ const Way* most_exact(const std::vector<Way>& ways) {
 
 /// The one that takes least against the next, and against the one that takes most.
 Sentences of_several(std::vector<Way> ways, const Asked& asked) {
-  const Series first = ways.front().series;
+  const Way first = ways.front();
   std::ranges::stable_sort(ways, {}, [&](const Way& way) {
-    return compared(first, way.series, asked.quantity).change_percent.value_or(INFINITY);
+    return compared_ways(first, way, asked).change_percent.value_or(INFINITY);
   });
   const Way &best = ways[0], &next = ways[1], &last = ways.back();
-  const Comparison by = compared(next.series, best.series, asked.quantity),
-                   most = compared(last.series, best.series, asked.quantity);
+  const Comparison by = compared_ways(next, best, asked), most = compared_ways(last, best, asked);
   if (!by.change_percent || !most.change_percent) return {};
   // Series that share only some configurations need not have one order.
   if (*by.change_percent > 0 || *most.change_percent > 0)
@@ -169,89 +189,16 @@ Sentences of_several(std::vector<Way> ways, const Asked& asked) {
   return said;
 }
 
-Measured mean_over(const Repeats& runs, const std::function<double(const RunDigest&)>& number) {
-  std::vector<double> values;
-  for (const RunDigest* run : runs) values.push_back(number(*run));
-  const Sample sample = *sample_of(values);
-  return {.mean = sample.mean, .deviation = sample.deviation};
-}
-
-bool is_start_up(run::Activity activity) {
-  return activity == run::Activity::start || activity == run::Activity::wait_start;
-}
-
-/// The same configuration with the energy after its start-up, if that is known of all repeats.
-std::optional<Point> after_start_up(Point point, const Request& request) {
-  const Repeats runs = repeats_of(point, request);
-  if (runs.empty() || !point.energy_kwh || !std::ranges::all_of(runs, &RunDigest::has_phases))
-    return {};
-  point.singles.clear();
-  point.energy_kwh = mean_over(runs, [](const RunDigest& run) {
-    return base::kilowatt_hours(
-        {run.joules(run.total) - run.joules(run.activities->sum(is_start_up))});
-  });
-  return point.energy_kwh->mean > 0 ? std::optional(point) : std::nullopt;
-}
-
-/// Gives trainings of unequal length the energy and time of a unit of work in their steps, because
-/// the start weighs more in a short run. It leaves others as they are, and then returns nothing.
-std::optional<Asked> divide_by_work(std::vector<Way>& ways, const Request& request) {
-  std::vector<Repeats> repeats;
-  for (const Way& way : ways) {
-    // The steps lack the energy of a server's node.
-    if (way.series.points.size() > 1 || way.series.points[0].servers > 0) return {};
-    repeats.push_back(repeats_of(way.series.points[0], request));
-  }
-  const auto unit = unit_of_unequal_work(repeats);
-  if (!unit) return {};
-  bool has_energy = true;
-  for (std::size_t i = 0; i < ways.size(); ++i) {
-    Point& point = ways[i].series.points[0];
-    has_energy = has_energy && point.energy_kwh;
-    point.singles.clear();
-    point.device_hours.reset();
-    point.energy_kwh = mean_over(repeats[i], [&](const RunDigest& run) {
-      return base::kilowatt_hours({run.joules(run.in_steps)}) / run.*unit->count;
-    });
-    point.wall = mean_over(repeats[i], [&](const RunDigest& run) {
-      return base::hours(run.in_steps.time) / run.*unit->count;
-    });
-  }
-  const std::string time = "time per " + unit->name;
-  return has_energy ? Asked{"energy_joules", "energy per " + unit->name, time}
-                    : Asked{"wall_seconds", time, time};
-}
-
-/// In short runs, the scatter of the start-up can hide a difference in the training, or feign one.
-void add_without_start_up(const std::vector<Way>& two, const Asked& asked, const Request& request,
-                          Sentences& said) {
-  const Comparison whole = compared(two[0].series, two[1].series, asked.quantity);
-  const auto a = after_start_up(two[0].series.points[0], request),
-             b = after_start_up(two[1].series.points[0], request);
-  if (!a || !b || !whole.change_percent) return;
-  const Comparison found = compared(*a, *b, asked.quantity);
-  if (!whole.half_width || is_beyond_chance(whole)) {
-    const bool is_mostly_start_up =
-        found.change_percent && *found.change_percent / *whole.change_percent < 0.5;
-    constexpr double notable_percent = 2;
-    if (is_mostly_start_up && std::fabs(*whole.change_percent) >= notable_percent)
-      said.push_back(fmt::format("Most of the difference is in the start-up: without it, {} {}.",
-                                 two[1].name, change_text(found, asked.what)));
-    return;
-  }
-  if (!found.half_width || found.change_percent == whole.change_percent) return;
-  said.push_back(fmt::format("Without the start-up, {} {}, which {} chance.", two[1].name,
-                             change_text(found, asked.what),
-                             is_beyond_chance(found) ? "is more than" : "may be"));
-}
-
-Sentences of_ways(const std::vector<Point>& once, const Request& request) {
+Sentences of_ways(const std::vector<Point>& once, const Request& request, Page& page) {
   const std::vector<Series> all = series_of(once);
   const std::vector<std::string> names = short_names(all);
   std::vector<Way> ways;
-  for (std::size_t i = 0; i < all.size(); ++i) ways.push_back({names[i], all[i]});
-  const auto by_work = divide_by_work(ways, request);
-  const Asked asked = by_work ? *by_work : asked_of(ways);
+  for (std::size_t i = 0; i < all.size(); ++i)
+    ways.push_back({names[i], all[i],
+                    all[i].points.size() == 1 ? repeats_of(all[i].points[0], request) : Repeats()});
+  if (ways.size() == 2) page.verdict = verdict_on_ways(ways[0], ways[1]);
+  if (page.verdict) return of_verdict(*page.verdict, ways[0], ways[1]);
+  const Asked asked = asked_of(ways);
   Sentences said = ways.size() == 2 ? of_two(ways[0], ways[1], asked) : of_several(ways, asked);
   // On different hardware, `compared` widens the interval by the uncertainty of the energies.
   if (once[0].label == "modelled" && !once[0].preliminary() && !said.empty() &&
@@ -259,11 +206,6 @@ Sentences of_ways(const std::vector<Point>& once, const Request& request) {
     said.emplace_back(
         "Across hardware, ± also includes the model's rough uncertainty, so it is less sure than "
         "95 %.");
-  if (by_work && !said.empty())
-    said.emplace_back(
-        "The runs differ in length, so this compares their steps, without start-up and pauses.");
-  else if (once.size() == 2)
-    add_without_start_up(ways, asked, request, said);
   return said;
 }
 
@@ -292,13 +234,12 @@ Sentences of_one(const Point& point, const Request& request) {
   if (const auto power = energy_per_device_hour(point); power && whole && point.servers == 0)
     said.push_back(fmt::format("That is {} per {} hour.",
                                energy_in_prose(KilowattHours{power->value}), device));
-  if (const auto each = joules_per_token(point); each && whole) {
-    const auto reached = perplexity(point);
-    said.push_back(fmt::format(
-        "Over the whole run, a token took {} J{}.", terminal::three_digits(each->value),
-        reached ? ", and the validation perplexity is " + terminal::three_digits(reached->value)
-                : ""));
-  }
+  if (request.versions.size() == 1 && whole)
+    if (const auto cost = unit_cost_of(request.versions.front()))
+      said.push_back(run::unit_cost_sentence(cost->unit, cost->text));
+  if (const auto reached = perplexity(point))
+    said.push_back(
+        fmt::format("The validation perplexity is {}.", terminal::three_digits(reached->value)));
   if (const auto gpus = point.kinds.find("gpu");
       gpus != point.kinds.end() && point.kinds.size() > 1)
     said.push_back(fmt::format("The GPUs took {} of it.", energy(gpus->second)));
@@ -379,9 +320,10 @@ Sentences of_study(const std::vector<Point>& once, const Request& request) {
       took};
 }
 
-Sentences of_all(const std::vector<Point>& once, const Relation& relation, const Request& request) {
+Sentences of_all(const std::vector<Point>& once, const Relation& relation, const Request& request,
+                 Page& page) {
   Sentences said;
-  if (relation.comparable) said = of_ways(once, request);
+  if (relation.comparable) said = of_ways(once, request, page);
   if (relation.scaled)
     for (std::string& sentence : of_study(once, request)) said.push_back(std::move(sentence));
   return said.empty() ? of_strangers(once, request) : said;
@@ -402,7 +344,7 @@ void add_result(const std::vector<Point>& once, const Request& request, Page& pa
       std::erase_if(whole, [](const Point& point) { return !point.partial.empty(); });
   const Relation& relation = request.relation;
   if (partial == 0 || !(relation.comparable || relation.scaled)) {
-    page.answer = of_all(once, relation, request);
+    page.answer = of_all(once, relation, request, page);
     return;
   }
   const std::string why =
@@ -416,7 +358,7 @@ void add_result(const std::vector<Point>& once, const Request& request, Page& pa
   page.answer = of_all(whole,
                        {.comparable = relation.comparable && rest.comparable,
                         .scaled = relation.scaled && rest.scaled},
-                       request);
+                       request, page);
   page.answer.push_back(
       fmt::format("{}, and {} not counted here.", why, partial == 1 ? "is" : "are"));
 }

@@ -57,43 +57,6 @@ TEST(Answer, OfTwoIsWhichIsCheaperByHowMuchAndHowSure) {
                                           "It also takes 50.* less time\\."));
 }
 
-/// The energies are in kWh, for three runs of a and three of b.
-std::string last_sentence(const std::vector<double>& start, const std::vector<double>& training) {
-  std::vector<Point> rows = runs_of({{"a", 1}, {"b", 1}});
-  Request request;
-  for (std::size_t i = 0; i < rows.size(); ++i) {
-    rows[i].energy_kwh = Measured{start[i] + training[i]};
-    rows[i].ids = {std::to_string(i)};
-    run::Attribution costs;
-    costs[run::Activity::start].measured = {3.6e6 * start[i]};
-    costs[run::Activity::forward].measured = {3.6e6 * training[i]};
-    request.digests.push_back({.run = {"run", std::to_string(i)},
-                               .label = energy::Label::measured,
-                               .total = costs.total(),
-                               .activities = costs,
-                               .has_phases = true});
-  }
-  request.points = grouped(rows);
-  request.relation = relation_of(request.points);
-  Page page;
-  add_answer(request, page);
-  return page.answer.back();
-}
-
-TEST(Answer, ComparesWithoutTheStartUpWhereThatHidesADifference) {
-  EXPECT_THAT(
-      last_sentence({1, 5, 9, 2, 6, 10}, {1.9, 2, 2.1, 0.9, 1, 1.1}),
-      testing::MatchesRegex(
-          "Without the start-up, b takes 50 ± 1[12] % less energy, which is more than chance."));
-}
-
-TEST(Answer, SaysIfOnlyTheStartUpGotCheaper) {
-  EXPECT_THAT(
-      last_sentence({9, 9, 9, 2, 2, 2}, {1.9, 2, 2.1, 2.9, 3, 3.1}),
-      testing::MatchesRegex(
-          "Most of the difference is in the start-up: without it, b takes 50 .* more energy."));
-}
-
 TEST(Answer, TellsNoDifferenceWhereChanceMayBeAllThereIs) {
   EXPECT_THAT(answer_of({{"a", 2, 4, 3, 0.1}, {"b", 2.02, 4, 3, 0.1}}),
               StartsWith("These runs cannot tell whether the energy of a and b differs: b takes "));

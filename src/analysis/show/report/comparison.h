@@ -60,7 +60,10 @@ Judgement judged(const Comparison& comparison, const Limit& limit);
 /// interval; else within: as good or better, as far as can be told.
 Judgement judged(const Comparison& comparison);
 
-/// energy_joules, wall_seconds, device_hours, joules_per_sample, error.
+/// The quantity of the verdict on two trainings. It needs their runs, and not only their points.
+inline constexpr std::string_view equal_work = "joules_for_equal_work";
+
+/// The quantities of points: energy_joules, wall_seconds, device_hours, joules_per_sample, error.
 const std::vector<std::string_view>& compared_quantities();
 
 }  // namespace parajoule::report

@@ -20,7 +20,7 @@ RunDigest digest_of(const run::Run& run) {
                    .is_pipeline = run.training && run.training->is_pipeline,
                    .steps = double(job.sum(&run::Attempt::steps)),
                    .samples = double(job.known_sum(&run::Attempt::samples)),
-                   .tokens = double(job.known_sum(&run::Attempt::tokens)),
+                   .work = job.work(),
                    .in_steps = job.sum(&run::Attempt::in_steps),
                    .findings = run::diagnose(run),
                    .candidates = run::diagnose(run, 0),

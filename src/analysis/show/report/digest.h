@@ -20,7 +20,8 @@ struct RunDigest {
   double uncertainty = 0;                           ///< relative to the energy
   std::optional<run::Attribution> activities = {};  ///< none without training
   bool has_phases = false, is_pipeline = false;
-  double steps = 0, samples = 0, tokens = 0;     ///< 0 if unknown
+  double steps = 0, samples = 0;  ///< 0 if unknown
+  std::optional<run::Work> work = {};
   run::Cost in_steps = {};                       ///< `Training::step` times `steps`
   std::vector<run::Finding> findings = {};       ///< as in the terminal
   std::vector<run::Finding> candidates = {};     ///< These include the small ones.

@@ -35,36 +35,27 @@ Fact energy_fact(const Version& version) {
   return fact;
 }
 
-/// The mean cost of a step, a sample or a token; none unless all runs have counted them.
-std::optional<run::Cost> mean_cost_per(const Repeats& runs, double RunDigest::*count) {
-  if (mean_count(runs, count) == 0) return {};
-  run::Cost mean;
-  for (const RunDigest* run : runs)
-    mean += run->in_steps * (1 / (run->*count * double(runs.size())));
-  return mean;
-}
-
 Fact time_fact(const Version& version) {
   Fact fact{version.first->simulation ? "Simulated time" : "Time",
             terminal::spoken(version.mean->wall())};
-  if (const auto step = mean_cost_per(version.runs, &RunDigest::steps))
-    fact.notes = {fmt::format("{} steps of {}",
-                              count_text(mean_count(version.runs, &RunDigest::steps)),
-                              terminal::step_time(step->time))};
+  const std::vector<run::Work> work = work_of(version.runs);
+  if (work.empty()) return fact;
+  base::Seconds step{0};
+  for (const RunDigest* run : version.runs)
+    step += run->in_steps.time / (run->steps * double(work.size()));
+  fact.notes = {fmt::format("{} steps of {}",
+                            count_text(run::mean_count(work, run::WorkUnit::step)),
+                            terminal::step_time(step))};
   return fact;
 }
 
-Fact work_fact(const Version& version, const WorkUnit& unit) {
-  const run::Run& run = *version.mean;
-  const auto cost = mean_cost_per(version.runs, unit.count);
-  const auto label = run.label();
-  if (!cost || !label) return {};
-  const terminal::Prefix prefix = terminal::prefix_of(cost->energy(*label).value);
-  const double value = cost->energy(*label).value / prefix.factor;
-  return {"Per " + unit.name,
-          fmt::format("{} {}J", terminal::rounded(value, value * version.runs.front()->uncertainty),
-                      prefix.sign),
-          {fmt::format("{}, in the steps", energy::name_of(*label))}};
+Fact work_fact(const Version& version) {
+  const auto cost = unit_cost_of(version);
+  if (!cost) return {};
+  return {fmt::format("Per {}", run::noun_of(cost->unit)),
+          cost->text,
+          {fmt::format("{}, {}", energy::name_of(*version.mean->label()),
+                       run::work_coverage_text(cost->unit))}};
 }
 
 /// `factor` is what the user gave for a kWh.
@@ -151,8 +142,7 @@ Overview::Job job_of(const Version& version, int versions) {
                     .facts = {energy_fact(version), time_fact(version),
                               converted_fact(version, "Cost", "cost", &run::Conversions::price),
                               converted_fact(version, "CO₂", "carbon", &run::Conversions::carbon),
-                              work_fact(version, {"sample", &RunDigest::samples}),
-                              work_fact(version, {"token", &RunDigest::tokens}), gpu_fact(version)},
+                              work_fact(version), gpu_fact(version)},
                     .findings = {},
                     .without_findings = without_findings(version)};
   std::erase_if(job.facts, [](const Fact& fact) { return fact.value.empty(); });
@@ -185,9 +175,20 @@ struct Breakdown {
   std::vector<std::string> notes = {};
 };
 
+/// Returns the unit of the versions' work, if its amounts differ by over 1 %.
+std::optional<run::WorkUnit> unit_of_unequal_work(const std::vector<Version>& versions) {
+  const std::vector<run::Work> first = work_of(versions.front().runs),
+                               second = work_of(versions.back().runs);
+  if (first.empty() || second.empty()) return {};
+  const run::WorkUnit unit = std::max(run::common_unit(first), run::common_unit(second));
+  const auto [least, most] =
+      std::minmax({run::mean_count(first, unit), run::mean_count(second, unit)});
+  return most > 1.01 * least ? std::optional(unit) : std::nullopt;
+}
+
 /// Without a common label, the amounts are the seconds of all ranks.
 Breakdown by_activity(const std::vector<Version>& versions, std::optional<energy::Label> label) {
-  const auto work = unit_of_unequal_work(std::array{versions.front().runs, versions.back().runs});
+  const auto work = unit_of_unequal_work(versions);
   const terminal::EnergyUnit unit = run::unit_of(*versions.front().mean);
   Breakdown all{"Where the ranks' time went", "s"};
   if (label)
@@ -198,7 +199,9 @@ Breakdown by_activity(const std::vector<Version>& versions, std::optional<energy
     for (const Version& version : versions) {
       std::vector<double> values;
       for (const RunDigest* run : version.runs) {
-        const run::Cost cost = cost_in(*run->activities) * (work ? 1 / run->*work->count : 1);
+        const run::Cost cost =
+            work ? cost_in(run->work->recurring.activities) * (1 / run->work->count(*work))
+                 : cost_in(*run->activities);
         values.push_back(label ? cost.energy(*label).value : cost.time.count());
       }
       part.amounts.push_back(*sample_of(values));
@@ -206,20 +209,15 @@ Breakdown by_activity(const std::vector<Version>& versions, std::optional<energy
     all.parts.push_back(std::move(part));
   };
   for (const run::ActivityNames& names : run::activities)
-    if (!work || run::is_in_loop(names.activity))
-      add({std::string(names.title), colour_of(names.activity)},
-          [&](const run::Attribution& costs) { return costs[names.activity]; });
-  if (!work) {
-    add({"whole run", ""}, &run::Attribution::total);
-    return all;
-  }
-  add({"steps and pauses", ""},
-      [](const run::Attribution& costs) { return costs.sum(run::is_in_loop); });
+    add({std::string(names.title), colour_of(names.activity)},
+        [&](const run::Attribution& costs) { return costs[names.activity]; });
+  add({work ? "steps and pauses" : "whole run", ""}, &run::Attribution::total);
+  if (!work) return all;
   const terminal::Prefix prefix = terminal::prefix_of(all.parts.back().amounts.front().mean);
-  all.title += ", per " + work->name;
+  all.title += fmt::format(", per {}", run::noun_of(*work));
   all.unit = fmt::format("{}{}", prefix.sign, label ? "J" : "s");
   all.unit_size = prefix.factor;
-  all.notes = {"The runs differ in length, so their start and end are left out."};
+  all.notes = {"The runs did unequal work, so what comes once, such as the start, is left out."};
   return all;
 }
 

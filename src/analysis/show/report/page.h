@@ -10,6 +10,7 @@
 
 #include "analysis/show/report/derived.h"
 #include "analysis/show/report/maps.h"
+#include "analysis/show/report/work_verdict.h"
 
 namespace parajoule::report {
 
@@ -136,6 +137,7 @@ struct Page {
   std::vector<Section> sections = {};
   int refresh_seconds = 0;  ///< after which a browser loads it again; 0: never
   std::optional<Overview> overview = {};
+  std::optional<WorkVerdict> verdict = {};  ///< if the answer is one
 };
 
 /// One page for a person, in units that fit its numbers, and for programs, in units that never

@@ -58,10 +58,7 @@ bool are_related(const Point& a, const Point& b) {
 bool comparable(const std::vector<Series>& all) {
   if (all.size() < 2) return false;
   for (const Series& series : all)
-    if (series.points.front().target.is_set() ||
-        !are_related(all.front().points.front(), series.points.front()) ||
-        of_different_parts(all.front().points.front(), series.points.front()))
-      return false;
+    if (!may_be_versions(all.front().points.front(), series.points.front())) return false;
   const auto single = [](const Series& series) { return series.points.size() == 1; };
   // If only one of two runs has an energy, that is the result: times do not say which is cheaper.
   if (all.size() == 2 && std::ranges::all_of(all, single))
@@ -174,6 +171,10 @@ Page page_of(const Request& request) {
 }
 
 }  // namespace
+
+bool may_be_versions(const Point& a, const Point& b) {
+  return !a.target.is_set() && !b.target.is_set() && are_related(a, b) && !of_different_parts(a, b);
+}
 
 Relation relation_of(const std::vector<Point>& points) {
   std::size_t scaled = 0;

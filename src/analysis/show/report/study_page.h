@@ -32,6 +32,10 @@ struct Relation {
 };
 Relation relation_of(const std::vector<Point>& points);
 
+/// Whether both may be versions of one job, whose energies cover the same parts. Runs that end at a
+/// target are not: they are compared by their cost to reach it.
+bool may_be_versions(const Point& a, const Point& b);
+
 /// The names of the series without what they all begin with: `x` of `resnet, method x` beside
 /// `resnet, method y`.
 std::vector<std::string> short_names(const std::vector<Series>& all);

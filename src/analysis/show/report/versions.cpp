@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <set>
 
+#include <fmt/format.h>
+
 #include "analysis/show/report/sections.h"
+#include "runs/terminal/numbers.h"
 
 namespace parajoule::report {
 namespace {
@@ -43,13 +46,26 @@ run::Run mean_run(const run::Run& first, const Repeats& runs) {
 
 }  // namespace
 
-Repeats repeats_of(const Point& point, const Request& request) {
+Repeats repeats_of(const Point& point, std::span<const RunDigest> digests) {
   const std::set<std::string_view> ids(point.ids.begin(), point.ids.end());
   Repeats runs;
-  for (const RunDigest& digest : request.digests)
+  for (const RunDigest& digest : digests)
     if (ids.contains(digest.run.id)) runs.push_back(&digest);
   if (std::ssize(runs) != point.repeats) runs.clear();
   return runs;
+}
+
+Repeats repeats_of(const Point& point, const Request& request) {
+  return repeats_of(point, request.digests);
+}
+
+std::vector<run::Work> work_of(const Repeats& runs) {
+  std::vector<run::Work> all;
+  for (const RunDigest* run : runs) {
+    if (!run->work) return {};
+    all.push_back(*run->work);
+  }
+  return all;
 }
 
 std::optional<summary::Converted> mean_amount(const Repeats& runs, std::string_view what,
@@ -67,25 +83,19 @@ std::optional<summary::Converted> mean_amount(const Repeats& runs, std::string_v
   return mean;
 }
 
-double mean_count(const Repeats& runs, double RunDigest::*count) {
-  double sum = 0;
-  for (const RunDigest* run : runs) {
-    if (run->*count <= 0) return 0;
-    sum += run->*count;
-  }
-  return runs.empty() ? 0 : sum / double(runs.size());
-}
-
-std::optional<WorkUnit> unit_of_unequal_work(std::span<const Repeats> configurations) {
-  for (const WorkUnit& unit : {WorkUnit{"token", &RunDigest::tokens},
-                               {"sample", &RunDigest::samples},
-                               {"step", &RunDigest::steps}}) {
-    std::vector<double> counts;
-    for (const Repeats& runs : configurations) counts.push_back(mean_count(runs, unit.count));
-    const auto [least, most] = std::ranges::minmax(counts);
-    if (least > 0) return most > 1.01 * least ? std::optional(unit) : std::nullopt;
-  }
-  return {};
+std::optional<UnitCost> unit_cost_of(const Version& version) {
+  const std::vector<run::Work> runs = work_of(version.runs);
+  const auto label = version.mean->label();
+  if (runs.empty() || !label) return {};
+  const run::WorkUnit unit = run::common_unit(runs);
+  const double joules = run::mean_cost_per(runs, unit).energy(*label).value;
+  if (!(joules > 0)) return {};
+  const terminal::Prefix prefix = terminal::prefix_of(joules);
+  const double value = joules / prefix.factor;
+  return UnitCost{
+      unit,
+      fmt::format("{} {}J", terminal::rounded(value, value * version.runs.front()->uncertainty),
+                  prefix.sign)};
 }
 
 std::vector<Version> versions_of(const Request& request) {

@@ -21,23 +21,15 @@ inline constexpr std::size_t most_versions = 2;
 using Repeats = std::vector<const RunDigest*>;
 
 /// It is empty unless all runs of the point are trainings or measured commands.
+Repeats repeats_of(const Point& point, std::span<const RunDigest> digests);
 Repeats repeats_of(const Point& point, const Request& request);
+
+/// It is empty unless each run has trained.
+std::vector<run::Work> work_of(const Repeats& runs);
 
 /// The mean "cost" or "carbon"; none unless each run has it.
 std::optional<summary::Converted> mean_amount(const Repeats& runs, std::string_view what,
                                               energy::Label label);
-
-struct WorkUnit {
-  std::string name;  ///< "sample"
-  double RunDigest::*count;
-};
-
-/// It is 0 unless each run knows the count.
-double mean_count(const Repeats& runs, double RunDigest::*count);
-
-/// The finest unit in which all runs know their work, if that differs between the configurations by
-/// over 1 %.
-std::optional<WorkUnit> unit_of_unequal_work(std::span<const Repeats> configurations);
 
 struct Version {
   std::string name;
@@ -48,6 +40,14 @@ struct Version {
   /// generations.
   std::shared_ptr<const run::Run> mean;
 };
+
+/// The energy of a unit of work, as in the summary of a run.
+struct UnitCost {
+  run::WorkUnit unit;
+  std::string text;  ///< "2.45 ± 0.12 mJ"
+};
+/// There is none unless all runs have trained, and have an energy.
+std::optional<UnitCost> unit_cost_of(const Version& version);
 
 /// There are none unless the request has one configuration, or two that can be compared.
 std::vector<Version> versions_of(const Request& request);

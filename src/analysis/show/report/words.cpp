@@ -25,6 +25,15 @@ std::string percent_text(double percent, double half_width) {
   }
 }
 
+std::string either_way_text(double low_percent, double high_percent) {
+  const int decimals = high_percent - low_percent < 2 ? 1 : 0;
+  const double scale = std::pow(10.0, decimals);
+  const auto end = [&](double percent) {
+    return fmt::format("{:.{}f} %", std::ceil(std::abs(percent) * scale) / scale, decimals);
+  };
+  return fmt::format("between {} less and {} more", end(low_percent), end(high_percent));
+}
+
 std::string p_text(double p) { return p < 1e-4 ? "< 0.0001" : fmt::format("= {:.2g}", p); }
 
 std::string p_cell(double p) { return p < 1e-4 ? "< 0.0001" : fmt::format("{:.4f}", p); }

@@ -16,6 +16,9 @@ std::string percent_text(double percent);
 /// "53 ± 11 %", "12.3 ± 0.4 %".
 std::string percent_text(double percent, double half_width);
 
+/// "between 3 % less and 5 % more", of an interval around zero; its ends are rounded outwards.
+std::string either_way_text(double low_percent, double high_percent);
+
 /// A p-value behind "p": "= 0.031", "< 0.0001".
 std::string p_text(double p);
 /// The same below a heading: "0.0310", "< 0.0001".

@@ -87,13 +87,14 @@ void write_json(const Page& page, std::ostream& out) {
     for (const Overview::Job& job : page.overview->jobs)
       for (const Overview::Finding& finding : job.findings)
         supported.push_back(job.name + ": " + finding.text());
-  const Json all = {{"format", "parajoule report"},
-                    {"version", 1},
-                    {"title", page.title},
-                    {"answer", page.answer},
-                    {"supported", supported},
-                    {"not_supported", page.not_supported},
-                    {"sections", std::move(sections)}};
+  Json all = {{"format", "parajoule report"},
+              {"version", 1},
+              {"title", page.title},
+              {"answer", page.answer},
+              {"supported", supported},
+              {"not_supported", page.not_supported},
+              {"sections", std::move(sections)}};
+  if (page.verdict) all["verdict"] = verdict_json(*page.verdict);
   // Names out of files may hold any bytes.
   out << base::json_text(all, 1) << '\n';
 }

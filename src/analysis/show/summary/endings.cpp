@@ -244,7 +244,7 @@ Ending train_ending(const std::filesystem::path& file) {
   ending.free_rows += basis.size();
   const TrainingLines training = training_lines(run);
   const WasteLines waste = waste_lines(run);
-  add_rows(ending.answer, {training.finest_energy()});
+  add_rows(ending.answer, {training.per_work});
   add_rows(ending.answer, {waste.waste, waste.advice, waste.saving});
   ending.extras.push_back({"whole nodes", wholes_line(run.accounts(), unit)});
   if (const run::Usage whole = run.job.usage(); run.job.is_continued())
@@ -284,7 +284,7 @@ Ending measure_ending(const run::Run& run, const std::string& details) {
   for (const NamedLine& line : job_lines(run)) ending.extras.push_back({line.name, line.text});
   const TrainingLines training = training_lines(run);
   const WasteLines waste = waste_lines(run);
-  add_rows(ending.answer, {training.work, training.speed, training.finest_energy()});
+  add_rows(ending.answer, {training.work, training.speed, training.per_work});
   const std::size_t usual_rows = ending.answer.size();
   add_rows(ending.answer, attempt_lines(run));
   ending.free_rows += ending.answer.size() - usual_rows;

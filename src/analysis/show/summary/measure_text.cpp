@@ -217,13 +217,12 @@ std::string measure_text(const run::Run& run, const TextOptions& options) {
   add(text, "hint", saving_hint(run));
   add(text, "devices", device_hours(run));
   for (const std::string& line : converted(run)) add(text, "", line);
-  const auto [work, speed, step, sample, token, utilisation, slow, warm_up] = training_lines(run);
+  const auto [work, speed, per_work, utilisation, slow, warm_up] = training_lines(run);
   for (const std::string& part :
        {attempts_table(run, look, columns) + named_lines_text(attempt_lines(run), columns),
         named_lines_text(finding_lines(run), columns),
         activities_table(run, look, columns) +
-            named_lines_text({work, speed, warm_up, step, sample, token, utilisation, slow},
-                             columns),
+            named_lines_text({work, speed, warm_up, per_work, utilisation, slow}, columns),
         lines_table(run, look, columns)})
     if (!part.empty()) text += "\n" + part;
   text +=

@@ -260,8 +260,7 @@ std::string summary_text(const run::Run& run, std::string_view show_again, termi
   text += section(
       run.simulation ? "where simulated time and energy went" : "where time and energy went",
       activities_table(run, look, most_columns) +
-          named_lines_text({lines.speed, lines.per_step, lines.per_sample, lines.per_token},
-                           most_columns),
+          named_lines_text({lines.speed, lines.per_work}, most_columns),
       look);
   std::vector<std::string> unmetered;
   for (const run::Unmetered& part : run.unmetered) unmetered.push_back(part.explanation);

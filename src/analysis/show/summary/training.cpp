@@ -25,11 +25,13 @@ std::string work_text(const Training& training) {
 }
 
 std::string speed_text(const Training& training) {
+  const double seconds = training.step().time.count() * double(training.steps);
   std::string text;
-  for (const auto& [cost, unit] :
-       {std::pair(training.sample(), "samples"), {training.token(), "tokens"}})
-    if (cost && cost->time > base::Seconds(0))
-      text += fmt::format("{} {}/s, ", terminal::rounded(1 / cost->time.count()), unit);
+  for (const auto& [count, unit] :
+       {std::pair(training.samples, "samples"),
+        {training.tokens_without_padding().value_or(training.tokens), "tokens"}})
+    if (count > 0 && seconds > 0)
+      text += fmt::format("{} {}/s, ", terminal::rounded(double(count) / seconds), unit);
   return text + terminal::step_time(training.step().time) + " per step";
 }
 
@@ -144,11 +146,6 @@ std::string lines_table(const run::Run& run, terminal::Look look, std::size_t co
   return table.empty() ? "" : table.fitting(look, columns, 4);
 }
 
-const NamedLine& TrainingLines::finest_energy() const {
-  if (!per_token.text.empty()) return per_token;
-  return per_sample.text.empty() ? per_step : per_sample;
-}
-
 TrainingLines training_lines(const run::Run& run) {
   TrainingLines lines;
   if (!run.training && run.command.expects_training)
@@ -160,15 +157,13 @@ TrainingLines training_lines(const run::Run& run) {
   if (!run.training) return lines;
   const Training& training = *run.training;
   const bool is_metered = run.label() && std::ranges::any_of(training.ranks, &run::Rank::metered);
-  const auto in_steps = [&](const std::optional<run::Cost>& cost) {
-    return cost && is_metered ? run::energies_text(run, *cost) + ", in steps" : "";
-  };
   lines.work.text = work_text(training);
   lines.speed.text = run::labelled_time(run, speed_text(training));
   lines.warm_up.text = warm_up_text(training);
-  if (is_metered) lines.per_step.text = run::energies_text(run, training.step());
-  lines.per_sample.text = in_steps(training.sample());
-  lines.per_token.text = in_steps(training.token());
+  if (const auto work = run.job.work_of_last_record(); work && is_metered)
+    lines.per_work = {fmt::format("per {}", run::noun_of(work->unit())),
+                      fmt::format("{}, {}", run::energies_text(run, work->cost_per(work->unit())),
+                                  run::work_coverage_text(work->unit()))};
   if (training.utilisation.peak > 0)
     lines.utilisation.text = utilisation_text(training.utilisation);
   if (const auto slow = training.slowest(); slow && (run.is_command() || !training.is_pipeline))

@@ -19,13 +19,9 @@ std::string lines_table(const run::Run& run, terminal::Look look, std::size_t co
 /// Each text is empty if it is not known.
 struct TrainingLines {
   NamedLine work = {"training", ""}, speed = {"speed", ""};
-  NamedLine per_step = {"per step", ""}, per_sample = {"per sample", ""},
-            per_token = {"per token", ""};
+  NamedLine per_work = {"per step", ""};  ///< It is named after the unit of the work.
   NamedLine utilisation = {"utilisation", ""}, slow_rank = {"slow rank", ""};
   NamedLine warm_up = {"warm-up", ""};
-
-  /// Returns the energy per token, else per sample, else per step.
-  const NamedLine& finest_energy() const;
 };
 TrainingLines training_lines(const run::Run& run);
 

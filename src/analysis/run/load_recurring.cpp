@@ -1,0 +1,183 @@
+// Which costs of an attempt would come again if it went on.
+
+#include <algorithm>
+#include <cmath>
+
+#include "analysis/run/loading.h"
+#include "analysis/statistics/moments.h"
+
+namespace parajoule::run {
+namespace {
+
+using base::Seconds;
+using store::ProcessSums;
+using store::StepBlock;
+
+double seconds_in_block(const ProcessSums& sums, const StepBlock& block, std::size_t phase) {
+  const std::span<const double> spent = sums.sums_of(block, phase);
+  return spent.empty() ? 0 : spent.front();
+}
+
+/// A rank's pauses of one kind that lie between two of its steps.
+struct InnerPauses {
+  double count = 0;
+  double first = 0, last = 0;  ///< the steps before them
+  double steps = 0;            ///< of the rank
+  double share = 0;            ///< of the time of all its pauses of this kind
+  std::vector<double> seconds = {};
+
+  /// Returns the steps from one pause to the next, or 0 if they do not recur. Irregular pauses get
+  /// their mean distance, and a single one would have come again if it were regular.
+  double period() const {
+    constexpr double tolerance = 1.5;
+    if (count == 0) return 0;
+    const double distance = count > 1 ? (last - first) / (count - 1) : first;
+    if (std::max(first, steps - last) <= tolerance * distance) return distance;
+    return count > 1 ? steps / count : 0;
+  }
+};
+
+InnerPauses inner_pauses(const ProcessSums& sums, Activity activity) {
+  const bool evaluates = activity == Activity::evaluation;
+  const std::size_t phase = evaluates ? ProcessSums::evaluation : ProcessSums::checkpoint;
+  InnerPauses pauses;
+  double inner = 0, all = seconds_in_block(sums, sums.unfinished, phase);
+  for (const StepBlock& block : sums.blocks) {
+    const auto count = double(evaluates ? block.evaluations : block.checkpoints);
+    const double seconds = seconds_in_block(sums, block, phase), length = double(block.steps);
+    all += seconds;
+    if (count > 0 && pauses.steps > 0) {
+      // The pauses of a block of several steps are taken to be spread evenly.
+      const double margin = (length / count - 1) / 2;
+      if (pauses.count == 0) pauses.first = pauses.steps + margin;
+      pauses.last = pauses.steps + length - 1 - margin;
+      pauses.count += count;
+      pauses.seconds.push_back(seconds / count);
+      inner += seconds;
+    }
+    pauses.steps += length;
+  }
+  pauses.share = all > 0 ? inner / all : 0;
+  return pauses;
+}
+
+/// Returns the share of a rank's waiting for pauses that lies between two of its steps, at least.
+double inner_share_of_waiting(const ProcessSums& sums, const Rank& rank) {
+  const double all =
+      (rank.whole[Activity::wait_evaluation] + rank.whole[Activity::wait_checkpoint]).time.count();
+  const double outer = sums.blocks.front().waited.count() +
+                       seconds_in_block(sums, sums.unfinished, ProcessSums::long_wait) +
+                       seconds_in_block(sums, sums.unfinished, ProcessSums::short_wait);
+  return all > 0 ? 1 - outer / all : 0;
+}
+
+double relative_error_of_mean(std::span<const double> values) {
+  const auto sample = statistics::sample_of(values);
+  if (!sample || !sample->deviation || !(sample->mean > 0)) return 0;
+  return *sample->deviation / sample->mean / std::sqrt(double(sample->count));
+}
+
+/// Adds one of `pause_kinds`, and returns the standard error of its time in all ranks.
+Seconds add_recurring_pauses(const RecordRows& rows, const Training& training, std::size_t kind,
+                             RecurringCosts& costs) {
+  const auto [activity, waiting] = pause_kinds[kind];
+  std::vector<InnerPauses> ranks;
+  for (const Rank& rank : training.ranks)
+    ranks.push_back(inner_pauses(rows.of(rank).sums, activity));
+  const InnerPauses& most = *std::ranges::max_element(ranks, {}, &InnerPauses::count);
+  const double period = costs.periods[kind] = most.period();
+  if (period <= 0) return Seconds(0);
+  const double factor = most.steps / period / most.count;
+  for (std::size_t i = 0; i < ranks.size(); ++i) {
+    const Rank& rank = training.ranks[i];
+    const double waits = std::max(most.share, inner_share_of_waiting(rows.of(rank).sums, rank));
+    costs.activities[activity] += rank.whole[activity] * (ranks[i].share * factor);
+    costs.activities[waiting] += rank.whole[waiting] * (waits * factor);
+  }
+  return (costs.activities[activity] + costs.activities[waiting]).time *
+         relative_error_of_mean(most.seconds);
+}
+
+/// The warm-up is taken from the activities that were longer in the first step.
+Attribution steps_without_warm_up(const Training& training) {
+  Attribution excess, steps;
+  for (const Rank& rank : training.ranks)
+    for (const ActivityNames& names : activities) {
+      const Activity activity = names.activity;
+      if (!is_in_step(activity) || rank.settled_steps == 0) continue;
+      const Seconds usual = rank.settled[activity].time * (1 + 1 / double(rank.settled_steps));
+      excess[activity].time += std::max(Seconds(0), rank.whole[activity].time - usual);
+    }
+  const Seconds all = excess.total().time;
+  for (const ActivityNames& names : activities) {
+    if (!is_in_step(names.activity)) continue;
+    const double share = all > Seconds(0) ? excess[names.activity].time / all : 0;
+    steps[names.activity] = training.whole[names.activity] + training.warm_up * -share;
+  }
+  return steps;
+}
+
+/// Neighbouring steps share their disturbances, so this compares the means of a few parts.
+std::optional<Scatter> scatter_of_steps(const Run& run) {
+  constexpr std::size_t fewest_parts = 4, most_parts = 10;
+  const std::vector<StepGroup>& groups = run.training->step_times;
+  if (groups.size() <= fewest_parts) return {};
+  const std::size_t count = groups.size() - 1, parts = std::min(count, most_parts);
+  const auto label = run.label();
+  std::vector<double> times, energies;
+  for (std::size_t part = 0; part < parts; ++part) {
+    const std::size_t before = part * count / parts, last = (part + 1) * count / parts;
+    double seconds = 0;
+    for (std::size_t i = before + 1; i <= last; ++i)
+      seconds += groups[i].mean.count() * double(groups[i].last_step - groups[i - 1].last_step);
+    times.push_back(seconds / double(groups[last].last_step - groups[before].last_step));
+    const Cost cost = run.cost_within({groups[before].end, groups[last].end});
+    if (label && cost.time > Seconds(0))
+      energies.push_back(times.back() * cost.energy(*label).value / cost.time.count());
+  }
+  return Scatter{relative_error_of_mean(energies), relative_error_of_mean(times), int(parts)};
+}
+
+/// Without phases, only the ends of the steps are known.
+Cost cost_between_ends_of_steps(const RecordRows& rows, const Run& run) {
+  const Rank& longest = *std::ranges::max_element(run.training->ranks, {}, &Rank::steps);
+  const ProcessSums& sums = rows.of(longest).sums;
+  const std::int64_t later = sums.steps - sums.blocks.front().steps;
+  if (later <= 0) return {};
+  return run.cost_within({sums.blocks.front().end, sums.blocks.back().end}) *
+         (double(sums.steps) / double(later));
+}
+
+}  // namespace
+
+RecurringCosts load_recurring_costs(const RecordRows& rows, const Run& run,
+                                    const Attempt& attempt) {
+  const Training& training = *run.training;
+  RecurringCosts costs{.scatter = scatter_of_steps(run)};
+  if (!training.has_phases) {
+    costs.activities[Activity::between_steps] = cost_between_ends_of_steps(rows, run);
+    return costs;
+  }
+  costs.activities = steps_without_warm_up(training);
+  const Seconds in_steps = costs.activities.total().time;
+  double pause_error = 0;
+  for (std::size_t kind = 0; kind < pause_kinds.size(); ++kind)
+    pause_error =
+        std::hypot(pause_error, add_recurring_pauses(rows, training, kind, costs).count());
+  if (attempt.stalls > 1 && attempt.stalled.time > Seconds(0))
+    costs.activities[Activity::stall] =
+        training.whole[Activity::stall] *
+        (attempt.stalled.time / (attempt.stalled + attempt.hang).time);
+  const Seconds all = costs.activities.total().time;
+  if (costs.scatter && all > Seconds(0))
+    for (double* error : {&costs.scatter->energy, &costs.scatter->time})
+      *error = std::hypot(*error * in_steps.count(), pause_error) / all.count();
+  for (const ActivityNames& names : activities)
+    costs.activities[names.activity].time /= double(training.ranks.size());
+  if (attempt.cost.time > Seconds(0))
+    costs.activities[Activity::other_nodes] =
+        training.whole[Activity::other_nodes] * (costs.activities.total().time / attempt.cost.time);
+  return costs;
+}
+
+}  // namespace parajoule::run

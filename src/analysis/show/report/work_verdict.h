@@ -1,0 +1,43 @@
+#pragma once
+
+// The verdict on two versions of a training, as the page, its JSON and `runs compare` show it.
+
+#include <array>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <nlohmann/json_fwd.hpp>
+
+#include "analysis/run/verdict.h"
+#include "analysis/show/report/comparison.h"
+#include "analysis/show/report/versions.h"
+
+namespace parajoule::report {
+
+/// A configuration with its runs, and the name by which a sentence calls it.
+struct NamedRuns {
+  std::string name;
+  const Point* point;
+  Repeats runs;
+};
+
+struct WorkVerdict {
+  std::array<std::string, 2> names;
+  run::Verdict found;
+};
+
+/// There is none unless both are real trainings of one job, with whole energies of the same parts.
+std::optional<WorkVerdict> work_verdict(const NamedRuns& first, const NamedRuns& second);
+
+/// Returns the energy as the quantity `equal_work`. Only repeats give it an interval.
+Comparison comparison_of(const run::Verdict& verdict);
+
+/// The first sentence is the verdict. The others give its causes, and say what it covers.
+std::vector<std::string> sentences_of(const WorkVerdict& verdict);  // work_verdict_text.cpp
+
+/// Returns `verdict` of docs/report.schema.json and docs/compare.schema.json.
+nlohmann::ordered_json verdict_json(const WorkVerdict& verdict);
+
+}  // namespace parajoule::report

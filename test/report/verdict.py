@@ -1,0 +1,116 @@
+#!/usr/bin/env python3
+"""The verdict on two versions of a training, in `report` and in `runs compare`.
+
+    verdict.py PROGRAM FOLDER CASE    PROGRAM: bin/parajoule; FOLDER: where cases may write
+    verdict.py --registered CASE...   fails unless these are all the cases
+"""
+
+import html
+import json
+import math
+import os
+import pathlib
+import sys
+from typing import Any
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+import cases
+from job_page import as_command, job
+from made_up import HOST, ROOT, WATTS
+from report import Bench
+from schema import check
+
+TOKENS_PER_STEP = 2000  # of both ranks, without padding
+
+
+def program(bench: Bench, name: str, padding: float = 0, command: str = "python train.py",
+            **shape: Any) -> str:
+    """Writes a run whose passes take as much longer as it has padding, and returns its id."""
+    shape = {"epochs": 3, "steps": 10, "evaluation": 0, "scatter": 0.005, "data_wait": 0,
+             "exposed_communication": 0, "update": 0, **shape}
+    steps, places = shape["epochs"] * shape["steps"], 1 / (1 - padding)
+    facts = {"ranks": 2, "node": 0, "tokens": round(TOKENS_PER_STEP / 2 * steps * places),
+             "seen.passes": steps, "seen.padding": padding}
+    settings = {f"process.{rank}.{key}": value for rank in range(2)
+                for key, value in {"rank": rank, "gpu": f"GPU-{rank}", **facts}.items()}
+    settings.update(shape.pop("settings", {}))
+    change = as_command(command) + "DELETE FROM setting WHERE key = 'epochs';" + shape.pop("change", "")
+    return job(bench, name, change, forward=0.3 * places, backward=0.6 * places, settings=settings, **shape)
+
+
+def joules_per_step(padding: float = 0, evaluation: float = 0) -> float:
+    passes = 0.3 * (2 * WATTS["forward"] + HOST) + 0.6 * (2 * WATTS["backward"] + HOST)
+    return float(passes / (1 - padding) + evaluation / 10 * (2 * WATTS["evaluation"] + HOST))
+
+
+def write_side(bench: Bench, name: str, runs: int, **shape: Any) -> None:
+    for seed in range(runs):
+        program(bench, name, seed=seed, number=seed, **shape)
+    (bench.folder / "records").rename(bench.folder / name)
+
+
+def compared(bench: Bench, *words: str) -> Any:
+    status, output, errors = bench.run("runs", "compare", *words, "--json")
+    assert output, errors
+    told = json.loads(output)
+    schema = json.loads((ROOT / "docs/compare.schema.json").read_text())
+    check(told, schema, schema, "comparison")
+    assert told["status"] == status, told
+    return told
+
+
+def one_verdict(bench: Bench) -> None:
+    """The better version runs longer and has the longer start, so its whole runs take more."""
+    write_side(bench, "before", 3, padding=0.5, evaluation=5)
+    write_side(bench, "<b>after", 3, epochs=8, begin=20)
+    page, _ = bench.report("before", "<b>after")
+    told = compared(bench, "before", "<b>after")
+    verdict = page["verdict"]
+    assert told["verdict"] == verdict and (verdict["result"], told["status"]) == ("less", 0), told
+    assert told["quantities"][0]["change_percent"] > 0, told
+    before = joules_per_step(0.5, 5)
+    assert abs(verdict["energy"]["change_percent"] - 100 * (joules_per_step() / before - 1)) < 1, verdict
+    points = {cause["cause"]: cause["points"] for cause in verdict["causes"]}
+    assert abs(points["padding"] + 100 * joules_per_step() / before) < 1, points
+    assert abs(points["evaluation"] + 100 * (1 - joules_per_step(0.5) / before)) < 1, points
+
+    said = verdict["said"]
+    assert said[0].startswith("<b>after took 59 % less energy than before ("), said
+    assert said[1] == "That comes mostly from padding (−41 points) and evaluation (−17).", said
+    for output in (bench.output, bench.run("runs", "compare", "before", "<b>after")[1]):
+        assert output.splitlines()[:len(said)] == said, output
+    text = (bench.folder / "page/index.html").read_text()
+    assert html.escape(" ".join(said), quote=False) in text and "<b>after" not in text
+
+    work = json.loads(bench.run("runs", "show", "--records", "before", "--json")[1])["training"]["work"]
+    assert (work["unit"], work["count"]) == ("token", 30 * TOKENS_PER_STEP), work
+    assert math.isclose(work["per_unit"]["measured_joules"], before / TOKENS_PER_STEP, rel_tol=0.02), work
+    definitions = [json.loads((ROOT / f"docs/{name}.schema.json").read_text())["$defs"]
+                   for name in ("compare", "report")]
+    assert definitions[0].items() <= definitions[1].items()
+
+
+def guard(bench: Bench) -> None:
+    """The worse version is the shorter one, so its whole runs take less."""
+    write_side(bench, "base", 3, epochs=6)
+    write_side(bench, "worse", 3, padding=0.2)
+    write_side(bench, "single", 1, padding=0.2)
+    assert compared(bench, "base", "worse")["judgements"] == [{"of": "joules_for_equal_work", "judgement": "worse"}]
+    for second, limit, status in (("worse", "joules_for_equal_work>+3%", 1), ("worse", "joules_for_equal_work>+40%", 0),
+                                  ("worse", "joules_for_equal_work>+25%", 7), ("worse", "energy_joules>+3%", 0),
+                                  ("base", "joules_for_equal_work>+3%", 0), ("single", "joules_for_equal_work>+3%", 7)):
+        assert compared(bench, "base", second, "--fail-if", limit)["status"] == status, (second, limit)
+    told = compared(bench, "base", "single")
+    assert (told["status"], told["verdict"]["result"]) == (7, "unknown"), told
+    assert any("one run of single" in said for said in told["verdict"]["said"]), told
+    (bench.folder / "table.csv").write_text("series,devices,device_hours,energy_kwh\na,2,1,1\n")
+    status, output, _ = bench.run("runs", "compare", "base", "table.csv", "--fail-if", "joules_for_equal_work>+3%")
+    assert status == 7 and "each side needs one version of the same training" in output, output
+
+
+CASES = {function.__name__: function for function in (one_verdict, guard)}
+
+
+if __name__ == "__main__":
+    os.environ.update(PATH="", PARAJOULE_CONDA="")  # gnuplot is slow, and draws nothing of these pages.
+    cases.run(CASES, Bench, sys.argv[1:])
