@@ -17,7 +17,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 import cases
 from job_page import as_command, job
 from made_up import HOST, ROOT, WATTS
-from report import Bench
+from report import Bench, table
 from schema import check
 
 TOKENS_PER_STEP = 2000  # of both ranks, without padding
@@ -108,7 +108,31 @@ def guard(bench: Bench) -> None:
     assert status == 7 and "each side needs one version of the same training" in output, output
 
 
-CASES = {function.__name__: function for function in (one_verdict, guard)}
+def name_means_repeats(bench: Bench) -> None:
+    old, new = {"git_commit": "abc", "folder": "/a"}, {"git_commit": "abc-dirty.1", "folder": "/a"}
+    program(bench, "after", padding=0.5, number=0, settings=old)
+    program(bench, "after", padding=0.5, command="python train.py --pad", number=1, settings=new)
+    program(bench, "after", number=2, settings=new, change="UPDATE run SET state = 'failed';")
+    program(bench, "after2", padding=0.5, number=3, settings=new)
+    earlier = program(bench, "after", number=4, settings=new)
+    program(bench, "after", number=5, settings={**new, "continues": earlier})
+    for seed in range(2):
+        last = program(bench, "after", command=f"python train.py --seed {seed}", number=10 + seed,
+                       settings={**new, "folder": f"/checkout{seed}"})
+    for seed, folder in enumerate(("/other", "/a", "/a")):
+        program(bench, "before", padding=0.5, number=20 + seed, settings={"folder": folder})
+    page, sections = bench.report("before", "after")
+    verdict = page["verdict"]
+    assert (verdict["first"]["runs"], verdict["second"]["runs"], verdict["result"]) == (2, 3, "less"), verdict
+    assert abs(verdict["energy"]["change_percent"] + 50) < 1, verdict
+    assert compared(bench, "before", "after")["verdict"] == verdict
+    causes = [row["cause"] for row in table(sections["inputs"], "missing")]
+    assert len(causes) == 2 and "not finished" in causes[0] and causes[1].startswith("3 runs: "), causes
+    assert compared(bench, "before", last)["verdict"]["second"]["runs"] == 1
+    assert table(bench.report("after")[1]["runs"], "runs")[0]["repeats"] == 1
+
+
+CASES = {function.__name__: function for function in (one_verdict, guard, name_means_repeats)}
 
 
 if __name__ == "__main__":

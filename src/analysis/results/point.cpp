@@ -23,9 +23,9 @@ std::string key_of_repeats(const Point& point) {
                              point.data_set, point.epochs})
     key += number ? fmt::format(" {}", *number) : " -";
   for (const auto number :
-       {&Point::energy_kwh, &Point::device_hours, &Point::wall, &Point::whole_kwh, &Point::error})
+       {&Point::energy_kwh, &Point::device_hours, &Point::whole_kwh, &Point::error})
     key += point.*number ? " +" : " -";
-  return key;
+  return key + (point.wall_hours() ? " +" : " -");
 }
 
 std::optional<Measured> measured(const std::vector<double>& values, double half_unit) {
@@ -71,6 +71,15 @@ void add_kinds(const std::vector<Point>& runs, Point& point) {
   }
 }
 
+/// A job with several attempts states its wall time, and the device hours of its repeats give
+/// theirs.
+std::optional<Measured> mean_wall(std::vector<Point> runs) {
+  if (std::ranges::none_of(runs, [](const Point& run) { return run.wall.has_value(); })) return {};
+  for (Point& run : runs)
+    if (const auto hours = run.wall_hours(); hours && !run.wall) run.wall = Measured{*hours};
+  return over_runs(runs, &Point::wall);
+}
+
 Point mean_of(const std::vector<Point>& runs) {
   Point point = runs.front();
   point.repeats = int(runs.size());
@@ -78,7 +87,7 @@ Point mean_of(const std::vector<Point>& runs) {
   point.energy_kwh = over_runs(runs, &Point::energy_kwh);
   point.modelled_kwh = over_runs(runs, &Point::modelled_kwh);
   point.device_hours = over_runs(runs, &Point::device_hours);
-  point.wall = over_runs(runs, &Point::wall);
+  point.wall = mean_wall(runs);
   point.whole_kwh = over_runs(runs, &Point::whole_kwh);
   point.error = over_runs(runs, &Point::error);
   for (const Point& run : runs) {

@@ -12,6 +12,7 @@
 #include <fmt/format.h>
 
 #include "analysis/show/report/find_predictions.h"
+#include "analysis/show/report/named_runs.h"
 #include "analysis/show/report/report_input.h"
 #include "analysis/show/report/study_page.h"
 #include "analysis/show/report/verdict_section.h"
@@ -94,8 +95,13 @@ std::filesystem::path input_path(const std::string& word, const std::string& rec
 /// Writes the page, and returns the lines for the terminal.
 std::string make(const ReportArguments& arguments, int refresh_seconds) {
   report::ReportInput input{.notation = notation_of(arguments.notation)};
-  for (const std::string& path : arguments.inputs)
-    add_path(input_path(path, arguments.records), input);
+  for (const std::string& word : arguments.inputs) {
+    const std::filesystem::path path = input_path(word, arguments.records);
+    if (arguments.inputs.size() > 1 && path != word && path.extension() == ".db")
+      report::add_named_runs(path, word, input);
+    else
+      add_path(path, input);
+  }
   report::add_incomplete_runs(input);
   report::complete(input);
   report::find_predictions(input);
@@ -242,7 +248,7 @@ void add_report(CLI::App& app, Chosen& chosen) {
       app.add_subcommand("report", "make one page of tables and figures from recorded runs");
   add_typed(*command, "inputs", arguments->inputs, "PATH...",
             "records, folders of records, studies, CSV of runs (docs/report.md); or a run's id, a "
-            "name (its last run), or last")
+            "name (alone its last run, else with its repeats), or last")
       ->required();
   add_typed(*command, "--records", arguments->records, "DIR",
             "folder of the records (default: PARAJOULE_RECORDS, else records)");

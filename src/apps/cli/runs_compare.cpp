@@ -13,6 +13,7 @@
 
 #include "analysis/show/exports/measure_fields.h"
 #include "analysis/show/report/comparison.h"
+#include "analysis/show/report/named_runs.h"
 #include "analysis/show/report/report_input.h"
 #include "analysis/show/report/work_verdict.h"
 #include "analysis/show/summary/energy_text.h"
@@ -54,7 +55,7 @@ ComparedSide side_of(const std::string& records, const std::string& side,
   if (std::filesystem::exists(side))
     report::add_path(side, input);
   else
-    report::add_path(named_record(records, side), input);
+    report::add_named_runs(named_record(records, side), side, input);
   report::complete(input);
   std::vector<std::string> lines = report::told(input.left_out);
   lines.insert(lines.end(), input.missing.begin(), input.missing.end());
@@ -193,9 +194,9 @@ void tell_people(const SidesCompared& compared, bool limited) {
 }
 
 /// Prints what differs, with intervals, then a line on each limit. Either side is a record, an id,
-/// a folder of records or a CSV of runs. Gives 0 if no limit is passed, 1 if one surely is, 7 if it
-/// cannot be told; where no limit is set, of more energy by the verdict, or else in whole runs.
-/// Throws Error{usage, input} for what is none of those.
+/// a name, a folder of records or a CSV of runs. Gives 0 if no limit is passed, 1 if one surely is,
+/// 7 if it cannot be told; where no limit is set, of more energy by the verdict, or else in whole
+/// runs. Throws Error{usage, input} for what is none of those.
 int compare(const CompareArguments& arguments) {
   const std::vector<std::string>& limits = arguments.limits;
   std::vector<report::Limit> asked;
@@ -227,7 +228,7 @@ int compare(const CompareArguments& arguments) {
 
 void add_compare_options(CLI::App& comparing, CompareArguments& arguments) {
   add_typed(comparing, "sides", arguments.sides, "FIRST SECOND",
-            "records, ids, folders of records, CSV of runs")
+            "records, ids, names (with their repeats), folders of records, CSV of runs")
       ->required()
       ->expected(2);
   add_typed(

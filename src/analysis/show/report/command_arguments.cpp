@@ -98,8 +98,8 @@ std::string program_of(const std::string& command) {
   return program.empty() ? command : program;
 }
 
-Arguments arguments_of(const run::Run& run) {
-  const std::vector<std::string> words = base::shell_words(run.header.command);
+Arguments arguments_in(const std::string& command) {
+  const std::vector<std::string> words = base::shell_words(command);
   Arguments arguments;
   std::map<std::string, int> known;  // how often: options come again, as `-v -v`
   int place = 0;
@@ -116,6 +116,11 @@ Arguments arguments_of(const run::Run& run) {
     const int times = ++known[key];
     arguments.emplace_back(times == 1 ? key : fmt::format("{} {}", key, times), text);
   }
+  return arguments;
+}
+
+Arguments arguments_of(const run::Run& run) {
+  Arguments arguments = arguments_in(run.header.command);
   if (const auto nodes = run.nodes.size(); nodes > 1)
     arguments.emplace_back("nodes", fmt::format("{} nodes", nodes));
   if (run.configuration.tasks > 1)

@@ -16,6 +16,8 @@ namespace parajoule::report {
 /// Without seeds and places for output, in which repeats differ.
 using Arguments = std::vector<std::pair<std::string, std::string>>;
 Arguments arguments_of(const run::Run& run);
+/// The same of the command line alone.
+Arguments arguments_in(const std::string& command);
 
 /// The script that a command line runs, with its folder as it was typed; empty if there is none.
 std::filesystem::path script_of(const std::string& command);

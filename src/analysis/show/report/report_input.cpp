@@ -37,27 +37,6 @@ std::vector<std::string> series_names(const run::RunFacts& record) {
   return record.sweep.series.value_or(std::vector{record.header.name});
 }
 
-/// What somebody could have set otherwise, of a run of ours. Ranks and local batch are left to
-/// the columns, because servers and generations change them.
-std::map<std::string, std::string> settings_of(const run::RunFacts& record) {
-  constexpr std::string_view told[] = {"default", "recipe",       "config.json",
-                                       "file",    "command line", "given"};
-  const auto apart = [](const std::string& key) {
-    using experiment::Key;
-    return key == "seed" || is(key, Key::label) || (is(key, Key::column) && !is(key, Key::result));
-  };
-  std::map<std::string, std::string> settings;
-  for (const store::Setting& setting : record.settings)
-    if ((std::ranges::find(told, setting.origin) != std::end(told) && !apart(setting.key)) ||
-        (setting.origin == "rehearsal" && setting.key == "model"))
-      settings[setting.key] = setting.value;
-    else if (setting.key == "loader_threads")
-      settings[setting.key] = "by cores";  // The number changes with the ranks of a series.
-  if (record.simulation)
-    settings["simulation.profile"] = record.simulation->profile.value_or("none");
-  return settings;
-}
-
 /// A record that cannot be read is listed, and the report goes on.
 void try_record(const fs::path& file, ReportInput& input,
                 void (*add)(const fs::path&, ReportInput&)) {
@@ -472,6 +451,25 @@ bool has_second_version(const ReportInput& input) {
 }
 
 }  // namespace
+
+std::map<std::string, std::string> settings_of(const run::RunFacts& record) {
+  constexpr std::string_view told[] = {"default", "recipe",       "config.json",
+                                       "file",    "command line", "given"};
+  const auto apart = [](const std::string& key) {
+    using experiment::Key;
+    return key == "seed" || is(key, Key::label) || (is(key, Key::column) && !is(key, Key::result));
+  };
+  std::map<std::string, std::string> settings;
+  for (const store::Setting& setting : record.settings)
+    if ((std::ranges::find(told, setting.origin) != std::end(told) && !apart(setting.key)) ||
+        (setting.origin == "rehearsal" && setting.key == "model"))
+      settings[setting.key] = setting.value;
+    else if (setting.key == "loader_threads")
+      settings[setting.key] = "by cores";  // The number changes with the ranks of a series.
+  if (record.simulation)
+    settings["simulation.profile"] = record.simulation->profile.value_or("none");
+  return settings;
+}
 
 void add_record(const fs::path& file, ReportInput& input) {
   const run::RunFacts record = run::load_facts(file);

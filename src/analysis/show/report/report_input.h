@@ -62,6 +62,10 @@ struct ReportInput {
   std::map<std::string, std::string> unfinished = {};  ///< methods of trainings left out, by run
 };
 
+/// What somebody could have set otherwise, of a run of ours. Ranks and local batch are left to
+/// the columns, because servers and generations change them.
+std::map<std::string, std::string> settings_of(const run::RunFacts& record);
+
 /// A row for each label (measured, modelled, simulated) that the record has an energy of; one
 /// without energy if there is none. A run of a sweep stands in each regime that the sweep names.
 /// Leaves out a run that did not end as done, that was resumed, or that is there already. The last
