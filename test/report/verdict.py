@@ -10,6 +10,7 @@ import json
 import math
 import os
 import pathlib
+import re
 import sys
 from typing import Any
 
@@ -76,7 +77,7 @@ def one_verdict(bench: Bench) -> None:
 
     said = verdict["said"]
     assert said[0].startswith("<b>after took 59 % less energy than before ("), said
-    assert said[1] == "That comes mostly from padding (−41 points) and evaluation (−17).", said
+    assert said[1] == "The difference comes mostly from padding (−41 points) and evaluation (−17).", said
     for output in (bench.output, bench.run("runs", "compare", "before", "<b>after")[1]):
         assert output.splitlines()[:len(said)] == said, output
     text = (bench.folder / "page/index.html").read_text()
@@ -132,7 +133,41 @@ def name_means_repeats(bench: Bench) -> None:
     assert table(bench.report("after")[1]["runs"], "runs")[0]["repeats"] == 1
 
 
-CASES = {function.__name__: function for function in (one_verdict, guard, name_means_repeats)}
+def whole_job(bench: Bench) -> None:
+    rates = {"price_per_kilowatt_hour": 0.2, "carbon_grams_per_kilowatt_hour": 400, "pue": 1.5}
+    write_side(bench, "before", 2, padding=0.5, evaluation=5, scatter=0, settings=rates)
+    write_side(bench, "after", 2, begin=20, scatter=0)
+    first, second = (1e6 * joules / 3.6e6 for joules in (joules_per_step(0.5, 5), joules_per_step()))
+    for length in ("2B tokens", "512Msamples", "1M steps", f"{1e6 * (1.8 + 0.5)}s"):
+        found = compared(bench, "before", "after", "--job-length", length)["verdict"]["whole_job"]
+        for member, wanted in (("work", 2e9), ("first_kwh", first), ("second_kwh", second),
+                               ("saved_cost", 0.3 * (first - second)), ("saved_co2_grams", 600 * (first - second))):
+            assert math.isclose(found[member], wanted, rel_tol=0.005), (length, member, found)
+    page, sections = bench.report("before", "after", "--job-length", "2B tokens")
+    assert page["verdict"] == compared(bench, "before", "after", "--job-length", "2B tokens")["verdict"]
+    assert re.fullmatch(r"That is 22\d kWh instead of 53\d kWh, which saves 9\d\.\d in money and 18\d kg of CO2\.",
+                        page["answer"][1]), page["answer"]
+    assert any(said.startswith("No checkpoint recurred") for said in page["answer"]), page["answer"]
+    wanted_rows = [("before", None, first), ("before", "padding", second), ("before", "evaluation", first - 2 * second),
+                   ("after", None, second)]
+    for row, (name, cause, kwh) in zip(table(sections["whole-job"], "whole-job"), wanted_rows, strict=True):
+        assert (row["run"], row["cause"]) == (name, cause) and math.isclose(row["cost"], 0.3 * kwh, rel_tol=0.01), row
+    bench.report("before", "--job-length", "2B tokens")
+    assert re.search(r"\nPadding.*: up to 22\d kWh, 6\d\.\d in money and 13\d kg of CO2 could be saved", bench.output), bench.output
+
+    short = compared(bench, "before", "after", "--job-length", "2 steps")["verdict"]
+    assert (short["result"], short["causes"][0]["cause"]) == ("more", "once"), short
+    job(bench, "images")
+    (bench.folder / "table.csv").write_text("series,devices,device_hours,energy_kwh\na,2,1,1\n")
+    for word, length, message in (("before", "2B", "with its unit"), ("before", "0 steps", "whole number"),
+                                  ("before", "0.1s", "start and end"), ("images", "1k tokens", "no count of tokens"),
+                                  ("table.csv", "1h", "needs one training")):
+        for command in (("report", word), ("runs", "compare", word, word)):
+            status, _, errors = bench.run(*command, "--job-length", length)
+            assert status == 2 and message in errors, (command, length, errors)
+
+
+CASES = {function.__name__: function for function in (one_verdict, guard, name_means_repeats, whole_job)}
 
 
 if __name__ == "__main__":

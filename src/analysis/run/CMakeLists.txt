@@ -3,7 +3,7 @@ part(run SEQUENTIAL
   FILES attribution.cpp block_waits.cpp fold.cpp global_steps.cpp gpus.cpp load.cpp load_attribution.cpp load_nodes.cpp
     load_missing.cpp load_many_nodes.cpp load_node_sum.cpp
     load_regions.cpp load_rows.cpp load_steady.cpp other_load.cpp power.cpp run.cpp load_simulation.cpp slow_ranks.cpp
-    load_recurring.cpp verdict.cpp work.cpp
+    load_recurring.cpp projection.cpp verdict.cpp work.cpp
   COLD diagnose.cpp load_facts.cpp load_outcome.cpp load_ranks.cpp load_stages.cpp load_utilisation.cpp
     diagnose_job.cpp job.cpp load_attempts.cpp load_recent.cpp load_stalls.cpp load_usage.cpp saving_claim.cpp wording.cpp
     diagnose_lines.cpp diagnose_loader.cpp diagnose_program.cpp load_program.cpp program.cpp recomputation.cpp remedies.cpp spread.cpp

@@ -126,7 +126,8 @@ std::vector<Cause> causes_of(const Versions& versions, const Verdict& verdict) {
     for (const Work& run : versions[version].runs)
       joules +=
           run.recurring.activities[activity].energy(verdict.label).value / run.count(verdict.unit);
-    return 100 * joules / verdict.runs[version] / verdict.energy.first;
+    return 100 * joules * verdict.job_work.value_or(1) / verdict.runs[version] /
+           verdict.energy.first;
   };
   std::vector<Cause> causes;
   double passes = 0, change_of_passes = 0;
@@ -137,6 +138,11 @@ std::vector<Cause> causes_of(const Versions& versions, const Verdict& verdict) {
     if (!is_compute(activity) || activity == Activity::update) continue;
     passes += points_of(activity, 0);
     change_of_passes += change;
+  }
+  if (verdict.job_work) {
+    double rest = verdict.energy.percent;
+    for (const Cause& cause : causes) rest -= cause.points;
+    add_to_cause({"once", "what comes once"}, rest, causes);
   }
   // Padding explains the change of the passes as far as their cost can follow the places.
   if (verdict.unit == WorkUnit::token) {
@@ -167,7 +173,8 @@ std::array<bool, 2> versions_that_may_hide_padding(const Versions& versions, Wor
 
 }  // namespace
 
-std::optional<Verdict> verdict_on(VersionRuns first, VersionRuns second, energy::Label label) {
+std::optional<Verdict> verdict_on(VersionRuns first, VersionRuns second, energy::Label label,
+                                  const std::optional<JobLength>& length) {
   std::vector<Work> all = first.runs;
   all.insert(all.end(), second.runs.begin(), second.runs.end());
   const double bias = std::hypot(first.bias, second.bias);
@@ -175,20 +182,28 @@ std::optional<Verdict> verdict_on(VersionRuns first, VersionRuns second, energy:
   Verdict verdict{.label = label, .unit = common_unit(all), .has_bias = bias > 0};
   for (std::size_t kind = 0; kind < pause_kinds.size(); ++kind)
     set_unseen_pauses_apart(kind, all, versions, verdict);
-  const auto joules = [&](const Work& run) {
-    return run.cost_per(verdict.unit).energy(label).value;
-  };
-  const auto seconds = [&](const Work& run) { return run.cost_per(verdict.unit).time.count(); };
   for (std::size_t i = 0; i < versions.size(); ++i) {
     const std::vector<Work>& runs = versions[i].runs;
     for (const Work& run : runs) {
-      if (!(joules(run) > 0 && seconds(run) > 0)) return {};
+      const Cost cost = run.cost_per(verdict.unit);
+      if (!(cost.energy(label).value > 0 && cost.time > base::Seconds(0))) return {};
       verdict.once[i] += run.once * (1 / double(runs.size()));
     }
     verdict.per_unit[i] = mean_cost_per(runs, verdict.unit);
     verdict.runs[i] = int(runs.size());
     verdict.work[i] = mean_count(runs, verdict.unit);
   }
+  if (length) {
+    const std::span<const Work> first_runs = std::span(all).first(versions[0].runs.size());
+    verdict.job_work = work_in(*length, first_runs, verdict.unit);
+    verdict.never_seen = pauses_never_seen(all, verdict.unit, *verdict.job_work);
+  }
+  const auto cost_of = [&](const Work& run) {
+    return length ? projected_cost(run, verdict.unit, *verdict.job_work)
+                  : run.cost_per(verdict.unit);
+  };
+  const auto joules = [&](const Work& run) { return cost_of(run).energy(label).value; };
+  const auto seconds = [&](const Work& run) { return cost_of(run).time.count(); };
   verdict.energy = change_between(versions, {joules, &Scatter::energy}, bias);
   verdict.time = change_between(versions, {seconds, &Scatter::time}, 0);
   verdict.causes = causes_of(versions, verdict);

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "analysis/run/projection.h"
 #include "analysis/run/work.h"
 
 namespace parajoule::run {
@@ -51,12 +52,15 @@ struct Verdict {
   energy::Label label;
   WorkUnit unit;
   std::array<int, 2> runs = {};
-  std::array<double, 2> work = {};    ///< of a mean run
-  Change energy = {}, time = {};      ///< of the recurring costs of one unit
+  std::array<double, 2> work = {};      ///< of a mean run
+  std::optional<double> job_work = {};  ///< of the whole job, if its length was given
+  /// These compare whole jobs, or without `job_work` the recurring costs of one unit.
+  Change energy = {}, time = {};
   std::vector<Cause> causes = {};     ///< The largest comes first.
   std::array<Cost, 2> per_unit = {};  ///< the means of `Work::cost_per`
   std::array<Cost, 2> once = {};      ///< the means of `Work::once`
   std::vector<UnseenPause> unseen = {};
+  std::vector<Activity> never_seen = {};  ///< as `pauses_never_seen` gives them for the whole job
   /// The versions whose unknown padding may be why their samples have other numbers of tokens.
   std::array<bool, 2> may_hide_padding = {};
   bool has_bias = false;  ///< The interval of the energy includes `VersionRuns::bias`.
@@ -68,7 +72,9 @@ struct Verdict {
 };
 
 /// Compares the means of the versions, with Welch's interval of the logarithm of their ratio. There
-/// is no verdict if a run lacks recurring energy of this label.
-std::optional<Verdict> verdict_on(VersionRuns first, VersionRuns second, energy::Label label);
+/// is no verdict if a run lacks recurring energy of this label. The `length` is that of the first
+/// version; throws as `work_in`.
+std::optional<Verdict> verdict_on(VersionRuns first, VersionRuns second, energy::Label label,
+                                  const std::optional<JobLength>& length = {});
 
 }  // namespace parajoule::run

@@ -61,6 +61,21 @@ TEST(Work, HasRegularPausesInProportionToTheSteps) {
         5.0 / 4, 1e-6);
 }
 
+TEST(Work, OfASampleGivesTheCostOfALongerRun) {
+  MadeUpTraining training{
+      .steps = 50, .start_seconds = 40, .warm_up_seconds = 9, .evaluation = {20, 8, true}};
+  const Work sample = work_of(training);
+  training.steps = 510;
+  base::Stream chance{1};
+  const Cost whole = run_training(training, chance).cost();
+  const Cost projected = projected_cost(sample, WorkUnit::step, 510);
+  EXPECT_NEAR(projected.measured / whole.measured, 1, 0.001);
+  EXPECT_NEAR(projected.time / whole.time, 1, 0.001);
+  EXPECT_EQ(pauses_never_seen({&sample, 1}, WorkUnit::step, 510),
+            std::vector{Activity::checkpoint});
+  EXPECT_TRUE(pauses_never_seen({&sample, 1}, WorkUnit::step, 50).empty());
+}
+
 TEST(VerdictOnWork, CountsNoPaddingAsWork) {
   const MadeUpTraining before{.padding = 0.75}, after{.padding = 0.05};
   const Verdict verdict = verdict_of(before, after);

@@ -9,7 +9,7 @@ part(cli
 part(commands
   COLD command_line.cpp data.cpp doctor.cpp doctor_machine.cpp doctor_meters.cpp
     doctor_programs.cpp forecast.cpp help.cpp help_pages.cpp
-    import.cpp inference.cpp machine.cpp measure.cpp
+    import.cpp inference.cpp job_length.cpp machine.cpp measure.cpp
     measure_options.cpp measure_output.cpp models.cpp notation.cpp patient.cpp pipelines.cpp plan.cpp
     plan_options.cpp rehearse.cpp report.cpp runs.cpp runs_compare.cpp runs_export.cpp
     runs_watch.cpp sensed.cpp sensors.cpp sensors_text.cpp serve.cpp simulate_model.cpp

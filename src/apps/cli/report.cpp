@@ -18,6 +18,7 @@
 #include "analysis/show/report/verdict_section.h"
 #include "analysis/show/report/write_page.h"
 #include "apps/cli/commands.h"
+#include "apps/cli/job_length.h"
 #include "apps/cli/notation.h"
 #include "base/error.h"
 #include "base/text.h"
@@ -40,6 +41,7 @@ struct ReportArguments {
   double bias = 0;
   double target_error = 0;  ///< none given
   double target_loss = 0;   ///< none given
+  std::optional<run::JobLength> job_length = {};
   bool population = false;
   bool watch = false;
 };
@@ -68,6 +70,7 @@ report::Request request_of(const ReportArguments& arguments, report::ReportInput
                           .findings = std::move(input.findings),
                           .published = std::move(input.published),
                           .assumed = arguments.assumed,
+                          .job_length = arguments.job_length,
                           .population = arguments.population};
   if (arguments.target_error > 0) request.target.error = arguments.target_error;
   if (arguments.target_loss > 0) request.target.loss = arguments.target_loss;
@@ -262,6 +265,7 @@ void add_report(CLI::App& app, Chosen& chosen) {
       ->check(terminal::within(0, 1));
   command->add_flag("--population-deviation", arguments->population,
                     "divide by n in standard deviations, as Huber et al. do, not by n - 1");
+  add_job_length(*command, arguments->job_length);
   add_target_options(*command, *arguments);
   add_notation(*command, arguments->notation);
   command->add_flag("--watch", arguments->watch,

@@ -19,6 +19,7 @@
 #include "analysis/show/summary/energy_text.h"
 #include "analysis/show/summary/run_text.h"
 #include "analysis/show/summary/told.h"
+#include "apps/cli/job_length.h"
 #include "base/error.h"
 #include "base/shell.h"
 #include "base/text.h"
@@ -40,6 +41,7 @@ struct CompareArguments {
   std::string records;
   std::vector<std::string> sides;
   std::vector<std::string> limits;
+  std::optional<run::JobLength> job_length;
   bool json = false;
 };
 
@@ -77,14 +79,15 @@ ComparedSide side_of(const std::string& records, const std::string& side,
 /// A side is called by its runs' name, or else as the command line has it.
 std::optional<report::WorkVerdict> verdict_on_sides(const ComparedSide& first,
                                                     const ComparedSide& second,
-                                                    const std::vector<std::string>& words) {
+                                                    const CompareArguments& arguments) {
   if (first.points.size() != 1 || second.points.size() != 1) return {};
   const Point &a = first.points.front(), &b = second.points.front();
   std::vector<std::string> names = {a.series, b.series};
-  if (names[0] == names[1]) names = words;
+  if (names[0] == names[1]) names = arguments.sides;
   if (names[0] == names[1]) names = {"the first", "the second"};
   return report::work_verdict({names[0], &a, report::repeats_of(a, first.digests)},
-                              {names[1], &b, report::repeats_of(b, second.digests)});
+                              {names[1], &b, report::repeats_of(b, second.digests)},
+                              arguments.job_length);
 }
 
 /// What a limit comes to.
@@ -204,8 +207,10 @@ int compare(const CompareArguments& arguments) {
   std::vector<report::SimulatedRun> simulated;
   const auto first = side_of(arguments.records, arguments.sides.at(0), simulated);
   const auto second = side_of(arguments.records, arguments.sides.at(1), simulated);
-  SidesCompared compared{.verdict = verdict_on_sides(first, second, arguments.sides)};
+  SidesCompared compared{.verdict = verdict_on_sides(first, second, arguments)};
   auto& [verdict, all, answers, basis] = compared;
+  if (arguments.job_length && !verdict)
+    throw base::Error(base::Fault::usage, std::string(report::job_length_refusal));
   if (!simulated.empty()) basis = report::basis_text(simulated);
   if ((first.points.front().label == "simulated") != (second.points.front().label == "simulated"))
     basis = "Only one side is simulated, and simulated runs are not compared with real ones.";
@@ -237,6 +242,7 @@ void add_compare_options(CLI::App& comparing, CompareArguments& arguments) {
       "cannot tell; may be repeated")
       ->expected(1)
       ->take_all();
+  add_job_length(comparing, arguments.job_length);
   comparing.add_flag("--json", arguments.json,
                      "print JSON, for programs: docs/compare.schema.json");
 }

@@ -50,10 +50,12 @@ std::string EnergyUnit::approximate(base::Joules energy, base::Joules low,
                      high.value / joules, after);
 }
 
-std::string energy_in_prose(KilowattHours energy) {
-  if (energy.value >= 1000) return to_digits(energy.value / 1000, 3) + " MWh";
-  if (energy.value >= 0.1) return to_digits(energy.value, 3) + " kWh";
-  if (energy.value >= 1e-4) return to_digits(energy.value * 1000, 3) + " Wh";
+std::string energy_in_prose(KilowattHours energy) { return energy_in_prose(energy, energy); }
+
+std::string energy_in_prose(KilowattHours energy, KilowattHours largest) {
+  if (largest.value >= 1000) return to_digits(energy.value / 1000, 3) + " MWh";
+  if (largest.value >= 0.1) return to_digits(energy.value, 3) + " kWh";
+  if (largest.value >= 1e-4) return to_digits(energy.value * 1000, 3) + " Wh";
   return to_digits(energy.value * base::joules_in_a_kilowatt_hour, 3) + " J";
 }
 

@@ -32,5 +32,7 @@ EnergyUnit unit_for(base::Joules most, base::Joules watt_hours_from = {10'000});
 using KilowattHours = base::Quantity<struct KilowattHourUnit>;
 /// For a sentence, with three digits: "25.6 kWh", "2.28 Wh", "41.0 J".
 std::string energy_in_prose(KilowattHours energy);
+/// The same in the unit of the `largest` energy of the sentence.
+std::string energy_in_prose(KilowattHours energy, KilowattHours largest);
 
 }  // namespace parajoule::terminal

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "metering/store/file_name.h"
+#include "runs/terminal/units.h"
 
 namespace parajoule::terminal {
 namespace {
@@ -76,6 +77,17 @@ std::string rounded(double value, double uncertainty) {
   // A little less than the unit is let pass, which is the rounding of the division.
   const double up = std::max(0.0, std::ceil(uncertainty / unit - 1e-9)) * unit;
   return fmt::format("{:.{}f} ± {:.{}f}", value, after, up, after);
+}
+
+std::string money_text(double amount) {
+  if (amount > 0 && amount < 0.005) return "under 0.01";
+  return fmt::format("{:.{}f}", amount, decimals(amount, 3, 2));
+}
+
+std::string mass_text(double grams) {
+  static constexpr std::array<units::Unit, 4> masses{
+      {{1e-3, " mg"}, {1, " g"}, {1e3, " kg"}, {1e6, " t"}}};
+  return units::in(masses, grams);
 }
 
 std::string spoken(base::Seconds time) {

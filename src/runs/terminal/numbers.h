@@ -28,6 +28,11 @@ double to_two_digits(double value);
 /// Three digits of a prediction: 0.290, 29.6, 1234, 0.
 std::string three_digits(double value);
 
+/// A price without a currency: 108, 1.23, under 0.01.
+std::string money_text(double amount);
+/// Three digits: 41.2 g, 137 kg, 2.50 t.
+std::string mass_text(double grams);
+
 /// 12.3 s, 2 min 04 s, 3 h 02 min 05 s.
 std::string spoken(base::Seconds time);
 

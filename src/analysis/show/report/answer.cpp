@@ -34,9 +34,10 @@ struct Asked {
   std::string what;
 };
 
-std::optional<WorkVerdict> verdict_on_ways(const Way& a, const Way& b) {
+std::optional<WorkVerdict> verdict_on_ways(const Way& a, const Way& b,
+                                           const std::optional<run::JobLength>& length = {}) {
   return work_verdict({a.name, &a.series.points.front(), a.runs},
-                      {b.name, &b.series.points.front(), b.runs});
+                      {b.name, &b.series.points.front(), b.runs}, length);
 }
 
 Comparison compared_ways(const Way& a, const Way& b, const Asked& asked) {
@@ -196,7 +197,7 @@ Sentences of_ways(const std::vector<Point>& once, const Request& request, Page& 
   for (std::size_t i = 0; i < all.size(); ++i)
     ways.push_back({names[i], all[i],
                     all[i].points.size() == 1 ? repeats_of(all[i].points[0], request) : Repeats()});
-  if (ways.size() == 2) page.verdict = verdict_on_ways(ways[0], ways[1]);
+  if (ways.size() == 2) page.verdict = verdict_on_ways(ways[0], ways[1], request.job_length);
   if (page.verdict) return of_verdict(*page.verdict, ways[0], ways[1]);
   const Asked asked = asked_of(ways);
   Sentences said = ways.size() == 2 ? of_two(ways[0], ways[1], asked) : of_several(ways, asked);

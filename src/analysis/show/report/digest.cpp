@@ -29,6 +29,9 @@ RunDigest digest_of(const run::Run& run) {
       joules > 0 && digest.label != energy::Label::simulated)
     digest.uncertainty =
         run::total_of(usage.totals, *digest.label)->uncertainty.whole().value / joules;
+  if (!job.records.empty())
+    digest.rates = {job.per_kilowatt_hour(&run::Conversions::price, job.records.size() - 1),
+                    job.per_kilowatt_hour(&run::Conversions::carbon, job.records.size() - 1)};
   if (run.training || job.records.size() > 1) digest.activities = usage.activities;
   return digest;
 }

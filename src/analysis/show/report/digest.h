@@ -13,6 +13,11 @@
 
 namespace parajoule::report {
 
+/// The money and the grams of CO2 for a kWh of a job's devices, with the PUE.
+struct Rates {
+  std::optional<double> price = {}, carbon = {};
+};
+
 struct RunDigest {
   RunName run;
   std::optional<energy::Label> label = {};
@@ -26,6 +31,7 @@ struct RunDigest {
   std::vector<run::Finding> findings = {};       ///< as in the terminal
   std::vector<run::Finding> candidates = {};     ///< These include the small ones.
   std::vector<summary::Converted> amounts = {};  ///< cost and CO2
+  Rates rates = {};                              ///< the latest
   std::string incomplete = {};  ///< such as "interrupted" or "running"; empty for a whole run
 
   std::string configuration = {};               ///< Its repeats have the same.

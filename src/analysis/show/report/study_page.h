@@ -76,7 +76,8 @@ struct Request {
   std::vector<Published> published = {};
   std::map<std::string, int> unfinished = {};  ///< trainings that are left out, by method
   Assumptions assumed = {};
-  Target target = {};       ///< overrides that of the runs
+  Target target = {};  ///< overrides that of the runs
+  std::optional<run::JobLength> job_length = {};
   bool population = false;  ///< show deviations as the population's, under that name
 
   // What follows from these: `study_pages` fills it.

@@ -27,6 +27,23 @@ VerdictJson version_json(const WorkVerdict& verdict, std::size_t version) {
           {"once_joules", found.once[version].energy(found.label).value}};
 }
 
+VerdictJson whole_job_json(const WorkVerdict& verdict) {
+  const run::Verdict& found = verdict.found;
+  if (!found.job_work) return nullptr;
+  const double first = base::kilowatt_hours({found.energy.first}),
+               second = base::kilowatt_hours({found.energy.second});
+  const auto saved = [&](const std::optional<double>& rate) {
+    return rate ? VerdictJson(*rate * (first - second)) : VerdictJson();
+  };
+  return {{"work", *found.job_work},
+          {"first_kwh", first},
+          {"second_kwh", second},
+          {"first_seconds", found.time.first},
+          {"second_seconds", found.time.second},
+          {"saved_cost", saved(verdict.rates.price)},
+          {"saved_co2_grams", saved(verdict.rates.carbon)}};
+}
+
 std::string_view result_of(const run::Verdict& verdict) {
   if (!verdict.is_repeated()) return "unknown";
   if (!verdict.is_certain()) return "no difference";
@@ -35,7 +52,8 @@ std::string_view result_of(const run::Verdict& verdict) {
 
 }  // namespace
 
-std::optional<WorkVerdict> work_verdict(const NamedRuns& first, const NamedRuns& second) {
+std::optional<WorkVerdict> work_verdict(const NamedRuns& first, const NamedRuns& second,
+                                        const std::optional<run::JobLength>& length) {
   const Point &a = *first.point, &b = *second.point;
   const auto label = std::ranges::find_if(
       run::labels, [&](energy::Label each) { return energy::name_of(each) == a.label; });
@@ -48,9 +66,13 @@ std::optional<WorkVerdict> work_verdict(const NamedRuns& first, const NamedRuns&
   };
   run::VersionRuns one = version_of(first), other = version_of(second);
   if (one.runs.empty() || other.runs.empty()) return {};
-  auto found = run::verdict_on(std::move(one), std::move(other), *label);
+  auto found = run::verdict_on(std::move(one), std::move(other), *label, length);
   if (!found) return {};
-  return WorkVerdict{{first.name, second.name}, *std::move(found)};
+  const Rates &earlier = first.runs.back()->rates, &later = second.runs.back()->rates;
+  return WorkVerdict{
+      {first.name, second.name},
+      *std::move(found),
+      {later.price ? later.price : earlier.price, later.carbon ? later.carbon : earlier.carbon}};
 }
 
 Comparison comparison_of(const run::Verdict& verdict) {
@@ -79,8 +101,9 @@ nlohmann::ordered_json verdict_json(const WorkVerdict& verdict) {
   return {{"result", result_of(found)},         {"label", energy::name_of(found.label)},
           {"unit", run::noun_of(found.unit)},   {"first", version_json(verdict, 0)},
           {"second", version_json(verdict, 1)}, {"energy", change_json(found.energy)},
-          {"time", change_json(found.time)},    {"causes", std::move(causes)},
-          {"left_out", std::move(left_out)},    {"said", sentences_of(verdict)}};
+          {"time", change_json(found.time)},    {"whole_job", whole_job_json(verdict)},
+          {"causes", std::move(causes)},        {"left_out", std::move(left_out)},
+          {"said", sentences_of(verdict)}};
 }
 
 }  // namespace parajoule::report

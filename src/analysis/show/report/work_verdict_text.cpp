@@ -4,10 +4,12 @@
 #include <cmath>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "analysis/run/wording.h"
 #include "analysis/show/report/words.h"
 #include "analysis/show/report/work_verdict.h"
+#include "runs/terminal/energy_unit.h"
 
 namespace parajoule::report {
 namespace {
@@ -40,11 +42,14 @@ bool shows_a_difference(const run::Change& change) {
 std::string first_sentence(const WorkVerdict& verdict) {
   const auto& [first, second] = verdict.names;
   const run::Change& energy = verdict.found.energy;
+  const auto& job = verdict.found.job_work;
+  const std::string work = job ? run::work_text(verdict.found.unit, *job) : "equal work";
+  const std::string_view took = job ? "would take" : "took";
   if (energy.interval && !energy.excludes_zero())
-    return fmt::format("No difference in energy for equal work: {} took {} than {}.", second,
+    return fmt::format("No difference in energy for {}: {} {} {} than {}.", work, second, took,
                        either_way_text(energy.interval->low, energy.interval->high), first);
-  return fmt::format("{} took {} than {}{} for equal work.", second,
-                     amount_of_change(energy, "energy"), first, bounds_of_change(energy));
+  return fmt::format("{} {} {} than {}{} for {}.", second, took, amount_of_change(energy, "energy"),
+                     first, bounds_of_change(energy), work);
 }
 
 /// Returns "2.60 mJ instead of 5.70 mJ", in one unit.
@@ -55,8 +60,27 @@ std::string joules_instead_of(double first, double second) {
 }
 
 std::string unit_sentence(const run::Verdict& verdict) {
-  return run::unit_cost_sentence(verdict.unit,
-                                 joules_instead_of(verdict.energy.first, verdict.energy.second));
+  const auto& [first, second] = verdict.per_unit;
+  return run::unit_cost_sentence(
+      verdict.unit,
+      joules_instead_of(first.energy(verdict.label).value, second.energy(verdict.label).value));
+}
+
+std::string whole_job_sentence(const WorkVerdict& verdict) {
+  if (!verdict.found.job_work) return {};
+  const run::Change& energy = verdict.found.energy;
+  const auto text = [&](double joules) {
+    return terminal::energy_in_prose(
+        {base::kilowatt_hours({joules})},
+        {base::kilowatt_hours({std::max(energy.first, energy.second)})});
+  };
+  const std::string both =
+      fmt::format("That is {} instead of {}", text(energy.second), text(energy.first));
+  const std::vector<std::string> amounts =
+      amounts_for(std::abs(energy.second - energy.first), verdict.rates);
+  if (amounts.empty() || !shows_a_difference(energy)) return both + '.';
+  return fmt::format("{}, which {} {}.", both, energy.percent < 0 ? "saves" : "adds",
+                     list_text(amounts));
 }
 
 std::string causes_sentence(const run::Verdict& verdict) {
@@ -73,13 +97,15 @@ std::string causes_sentence(const run::Verdict& verdict) {
     causes.push_back(fmt::format("{} ({}{:.0f}{})", cause.title, cause.points < 0 ? "−" : "+", size,
                                  causes.empty() ? unit : ""));
   }
-  return causes.empty() ? "" : fmt::format("That comes mostly from {}.", list_text(causes));
+  return causes.empty() ? ""
+                        : fmt::format("The difference comes mostly from {}.", list_text(causes));
 }
 
 std::string time_sentence(const run::Verdict& verdict) {
   const run::Change& time = verdict.time;
   if (!shows_a_difference(time) || std::abs(time.percent) < 0.5) return {};
-  return fmt::format("It took {}{}.", amount_of_change(time, "time"), bounds_of_change(time));
+  return fmt::format("It {} {}{}.", verdict.job_work ? "would take" : "took",
+                     amount_of_change(time, "time"), bounds_of_change(time));
 }
 
 std::string interval_sentence(const WorkVerdict& verdict) {
@@ -108,9 +134,10 @@ std::string once_sentence(const WorkVerdict& verdict) {
   const double first = std::max(0.0, found.once[0].energy(found.label).value),
                second = std::max(0.0, found.once[1].energy(found.label).value);
   if (std::max(first, second) <= 0) return {};
-  std::string text = fmt::format("What comes once, such as the start, is not counted: {}.",
+  std::string text = fmt::format("What comes once, such as the start, is {}: {}.",
+                                 found.job_work ? "counted once" : "not counted",
                                  joules_instead_of(first, second));
-  if (found.energy.percent >= 0 || !shows_a_difference(found.energy)) return text;
+  if (found.job_work || found.energy.percent >= 0 || !shows_a_difference(found.energy)) return text;
   const double break_even = (second - first) / (found.energy.first - found.energy.second);
   if (break_even <= found.work[1]) return text;
   return fmt::format("{} So {} saves energy only from about {} on.", text, verdict.names[1],
@@ -130,13 +157,32 @@ std::string unseen_sentence(const WorkVerdict& verdict, const run::UnseenPause& 
 
 }  // namespace
 
+std::vector<std::string> amounts_for(double joules, const Rates& rates) {
+  const double kwh = base::kilowatt_hours({joules});
+  std::vector<std::string> amounts;
+  if (rates.price) amounts.push_back(terminal::money_text(*rates.price * kwh) + " in money");
+  if (rates.carbon) amounts.push_back(terminal::mass_text(*rates.carbon * kwh) + " of CO2");
+  return amounts;
+}
+
+std::string never_seen_sentence(const std::vector<run::Activity>& pauses) {
+  std::vector<std::string_view> kinds;
+  for (const run::Activity pause : pauses) kinds.push_back(run::names_of(pause).title);
+  if (kinds.empty()) return {};
+  return fmt::format(
+      "No {} recurred in so short a sample; if the whole job has any, it takes more.",
+      fmt::join(kinds, " or "));
+}
+
 std::vector<std::string> sentences_of(const WorkVerdict& verdict) {
   const run::Verdict& found = verdict.found;
-  std::vector<std::string> said = {first_sentence(verdict), causes_sentence(found),
-                                   time_sentence(found),    unit_sentence(found),
-                                   once_sentence(verdict),  interval_sentence(verdict)};
+  std::vector<std::string> said = {first_sentence(verdict),   whole_job_sentence(verdict),
+                                   causes_sentence(found),    time_sentence(found),
+                                   unit_sentence(found),      once_sentence(verdict),
+                                   interval_sentence(verdict)};
   for (const run::UnseenPause& pause : found.unseen)
     said.push_back(unseen_sentence(verdict, pause));
+  said.push_back(never_seen_sentence(found.never_seen));
   for (std::size_t i = 0; i < verdict.names.size(); ++i)
     if (found.may_hide_padding[i])
       said.push_back(
