@@ -40,13 +40,20 @@ def numbers_after(beginning: str, bench: Bench) -> list[float]:
     return [float(number) for number in re.findall(r"-?\d+\.?\d*", line.removeprefix(beginning))]
 
 
+def shows(beginning: str, bench: Bench, value: float) -> bool:
+    """Whether the first number of a line is `value`, rounded to its last digit."""
+    line = next(line for line in seen_by_a_person(bench).splitlines() if line.startswith(beginning))
+    number = line.removeprefix(beginning).split()[0]
+    return number == f"{value:.{len(number.partition('.')[2])}f}" and len(number.replace(".", "").lstrip("0")) > 1
+
+
 def lanes(bench: Bench) -> list[str]:
     svg = ElementTree.parse(bench.folder / "page/figures/timeline-1.svg")
     return [text.text for text in svg.iterfind(".//{*}text") if text.text and re.match(r"rank |\d+-", text.text)]
 
 
 def first_screen(bench: Bench) -> None:
-    factors = {"pue": 1.5, "price_per_kilowatt_hour": 0.2, "carbon_grams_per_kilowatt_hour": 400}
+    factors = {"pue": 1.5, "price_per_kilowatt_hour": 200, "carbon_grams_per_kilowatt_hour": 400}
     ranks = {f"process.{rank}.{key}": value for rank in range(2)
              for key, value in (("rank", rank), ("ranks", 2), ("node", 0), ("gpu", f"GPU-{rank}"))}
     job(bench, "other")
@@ -57,8 +64,8 @@ def first_screen(bench: Bench) -> None:
         page, sections = bench.report(word, "--records", "elsewhere")
         assert page["title"].endswith("wanted"), page["title"]
     kwh = sum(row["joules"] for row in table(sections["uses"], "activities")) / 3.6e6
-    for fact, factor in (("Energy of the whole run", 1000), ("Cost", 0.3), ("CO₂", 600)):
-        assert math.isclose(numbers_after(f"- {fact}:", bench)[0], factor * kwh, rel_tol=1e-3), fact
+    for fact, factor in (("Energy of the whole run", 1000), ("Cost", 300), ("CO₂", 600)):
+        assert shows(f"- {fact}:", bench, factor * kwh), (fact, kwh)
     assert math.isclose(table(sections["runs"], "conversions")[0]["co2_grams"], 600 * kwh, rel_tol=1e-3)
     first, second = table(sections["uses"], "findings")
     assert (first["cause"], second["cause"]) == ("evaluation", "data_wait")
@@ -144,18 +151,18 @@ def last_in_tensorboard(folder: pathlib.Path, tag: str) -> float:
 def attempts_differ(bench: Bench) -> None:
     """Each attempt has its own price or else the latest, and one has no energy."""
     ids: list[str] = []
-    for attempt, (price, change) in enumerate(((0.1, ""), (0.3, "DELETE FROM reading;"), (0.5, ""), (None, ""))):
+    for attempt, (price, change) in enumerate(((100, ""), (300, "DELETE FROM reading;"), (500, ""), (None, ""))):
         settings = {**({"price_per_kilowatt_hour": price} if price else {}), **({"continues": ids[-1]} if ids else {})}
         span = "INSERT INTO setting VALUES('command.0.begin_seconds', 0, 'found'), ('command.0.end_seconds', 20, 'found');"
         ids.append(job(bench, "job", as_command("python a.py") + span + change, number=60 * attempt, settings=settings))
     whole = json.loads(bench.run("runs", "show", "--json")[1])["job"]
     total = whole["totals"]["measured"]
     assert len(total["partial"]) == 1 and ids[1] in total["partial"][0], total
-    cost = total["energy_kilowatt_hours"] / 3 * (0.1 + 0.5 + 0.5)
+    cost = total["energy_kilowatt_hours"] / 3 * (100 + 500 + 500)
     assert math.isclose(whole["amounts"][0]["value"], cost), whole["amounts"]
     assert re.search(r"(?m)^  energy .* measured \(partial\)", bench.run("runs", "show")[1])
     bench.report("last")
-    assert math.isclose(numbers_after("- Cost:", bench)[0], cost, rel_tol=1e-3)
+    assert shows("- Cost:", bench, cost)
     assert "each attempt's own rate" in seen_by_a_person(bench)
 
 
@@ -174,7 +181,7 @@ def restarted_twice(bench: Bench) -> None:
         assert math.isclose(shown[-1]["job"]["totals"]["measured"]["energy_joules"], joules)
 
         terminal = bench.run("runs", "show", name)[1]
-        assert re.search(rf"(?m)^ *(energy|together) .*\b{joules / 3600:.2f} ", terminal), terminal
+        assert re.search(rf"(?m)^ *(energy|together) .*\b({joules / 3600:.2f}|{joules / 3600:.1f} ±) ", terminal), terminal
 
         assert bench.run("runs", "export", name, "--tensorboard", f"board/{name}")[0] == 0
         assert math.isclose(last_in_tensorboard(bench.folder / "board" / name, "energy/measured_joules"), joules,
@@ -183,7 +190,7 @@ def restarted_twice(bench: Bench) -> None:
         _, sections = bench.report(name)
         row, = table(sections["runs"], "runs")
         assert math.isclose(row["energy_kwh"] * 3.6e6, joules, rel_tol=1e-4), row
-        assert math.isclose(numbers_after("- Energy of the whole run:", bench)[0] * 3600, joules, rel_tol=1e-3)
+        assert shows("- Energy of the whole run:", bench, joules / 3600)
         power, = table(sections["power-over-time"], "profiles")
         under_curve = power["mean_watts"] * row["device_hours"] / 1000
         assert math.isclose(under_curve, row["gpu_kwh"], rel_tol=3e-3), (under_curve, row)

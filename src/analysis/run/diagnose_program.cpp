@@ -42,14 +42,13 @@ std::optional<Finding> check_padding(const Run& run) {
   const std::string_view situation = !conditions.has_fixed_length ? "padding"
                                      : needs_one_shape            ? "padding of a compiled model"
                                                                   : "padding to one length";
-  return costing(
-      training, passes * *conditions.padding,
-      {.cause = "padding",
-       .title = fmt::format("padding ({} of the tokens)", percent_text(*conditions.padding)),
-       .evidence =
-           fmt::format("{} of the tokens were padding{}", percent_text(*conditions.padding),
-                       conditions.has_fixed_length ? ", and all batches had the same length" : ""),
-       .remedy = remedy_for(situation, run)});
+  return costing(training, passes * *conditions.padding,
+                 {.cause = "padding",
+                  .title = "padding",
+                  .evidence = fmt::format(
+                      "{} of the tokens were padding{}", percent_text(*conditions.padding),
+                      conditions.has_fixed_length ? ", and all batches had the same length" : ""),
+                  .remedy = remedy_for(situation, run)});
 }
 
 std::optional<Finding> check_recompilation(const Run& run) {

@@ -24,7 +24,7 @@ std::string labelled_time(const Run& run, const std::string& text);
 /// What the total of a label covers: "GPUs", "CPU, memory".
 std::string coverage_text(const Run& run, energy::Label label);
 
-/// "2.45 ± 1.22 mJ modelled" for each label of the run, as uncertain as its total.
+/// "2.5 ± 1.3 mJ modelled" for each label of the run, as uncertain as its total.
 std::string energies_text(const Run& run, const Cost& cost);
 
 /// "2 billion tokens", "40 steps".

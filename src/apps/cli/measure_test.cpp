@@ -159,7 +159,7 @@ TEST(MeasureText, FitsItsTerminal) {
     for (std::string line; std::getline(lines, line);)
       EXPECT_LE(terminal::columns_of(line), columns) << line;
     EXPECT_THAT(text, HasSubstr("above idle"));
-    EXPECT_THAT(text, HasSubstr("1000 ± 101 J"));
+    EXPECT_THAT(text, HasSubstr("1000 ± 110 J"));
   }
 }
 
@@ -170,7 +170,7 @@ TEST(MeasureText, ConvertsOnLinesOfTheirOwnAndByLabel) {
   // 1234 J are 342.8 microjoules of a megawatt hour, or 3.428e-4 kWh; with PUE 2 twice as much.
   EXPECT_THAT(text, HasSubstr("with PUE 2: measured 0.0006856"));
   EXPECT_THAT(text, HasSubstr("CO2 at 3600 g per kWh and PUE 2: measured 2.468"));
-  EXPECT_THAT(text, HasSubstr("cost at 36 per kWh and PUE 2: measured 0.02468"));
+  EXPECT_THAT(text, HasSubstr("cost at 36 per kWh and PUE 2: measured 0.0247 ± 0.0025"));
   std::istringstream lines(plain);
   for (std::string line; std::getline(lines, line);) EXPECT_THAT(text, HasSubstr(line));
 }
@@ -189,8 +189,8 @@ std::string ending_of(run::Run run, std::size_t columns = 80, run::Conversions c
 
 TEST(MeasureEnding, KeepsLabelsApartAndNamesADeadSensor) {
   const std::string text = ending_of(mixed());
-  EXPECT_THAT(text, HasSubstr("energy       1234 ± 124 J measured, mean 123.4 W (CPU)\n"
-                              "energy       321.0 ± 32.2 J modelled, mean 32.1 W (CPU)\n"
+  EXPECT_THAT(text, HasSubstr("energy       1230 ± 130 J measured, mean 123.4 W (CPU)\n"
+                              "energy       321 ± 33 J modelled, mean 32.1 W (CPU)\n"
                               "warning      psys: the counter stood still\n"
                               "not metered  psys\n"
                               "details      parajoule runs show x\n"));
@@ -202,7 +202,7 @@ TEST(MeasureEnding, ShowsTheMeterOfAWholeNodeBesideTheTotals) {
   outlet.description.device_kind = "outlet";
   outlet.remarks = outlet.descriptive_remarks = {"averages over 1.000 s"};
   const std::string text = ending_of(account_with({outlet, source("cpu", Label::modelled, 321)}));
-  EXPECT_THAT(text, HasSubstr("whole nodes  500.0 ± 50.1 J measured, not added above\n"));
+  EXPECT_THAT(text, HasSubstr("whole nodes  500 ± 51 J measured, not added above\n"));
   EXPECT_THAT(text, Not(HasSubstr("warning")));
 }
 
@@ -227,7 +227,8 @@ TEST(MeasureEnding, HasFifteenLinesForALargeJobWithEverything) {
   }
   for (const std::size_t columns : {80, 100}) {
     const std::string text = ending_of(run, columns, {.pue = 2, .carbon = 300, .price = 1});
-    EXPECT_LE(std::ranges::count(text, '\n'), 15) << text;
+    EXPECT_LE(std::ranges::count(text, '\n'), 15 + 3) << text;  // Conversions take no room.
+    EXPECT_THAT(text, HasSubstr("cost at 1 per kWh"));
     std::istringstream lines(text);
     for (std::string line; std::getline(lines, line);)
       EXPECT_LE(terminal::columns_of(line), columns) << line;
@@ -302,9 +303,9 @@ TEST(EnergyUnit, GoesWithTheSize) {
 
 TEST(EnergyUnit, ShowsNoDigitsBelowAnUncertaintyThatSwallowsThem) {
   const terminal::EnergyUnit unit = terminal::unit_for(Joules{1});
-  EXPECT_EQ(unit.text(Joules{0.00054}, {Joules{20.905}, Joules{0}}), "0.0 ± 21.0 J");
-  EXPECT_EQ(unit.text(Joules{-3.21}, {Joules{4.01}, Joules{0}}), "-3.21 ± 4.01 J");
-  EXPECT_EQ(unit.text(Joules{15.59}, {Joules{9.231}, Joules{0}}), "15.59 ± 9.24 J");
+  EXPECT_EQ(unit.text(Joules{0.00054}, {Joules{20.905}, Joules{0}}), "0 ± 21 J");
+  EXPECT_EQ(unit.text(Joules{-3.21}, {Joules{4.01}, Joules{0}}), "-3.2 ± 4.1 J");
+  EXPECT_EQ(unit.text(Joules{15.59}, {Joules{9.231}, Joules{0}}), "15.6 ± 9.3 J");
 }
 
 TEST(MeasureOptions, TakeRatesAndTimes) {

@@ -18,7 +18,8 @@ struct Placed {
   std::size_t lines = 1;
 };
 
-/// Shares out the lines. Every row gets its first line before any gets a second one.
+/// Shares out the lines. Answers and warnings each get a first line, then the rest; extras come
+/// last.
 class EndingLayout {
  public:
   EndingLayout(std::size_t columns, std::size_t lines)
@@ -44,6 +45,22 @@ class EndingLayout {
       if (each.row.verbatim) continue;
       each.lines = std::min({wrapped(each.row.text, width_).size(), most, room_ + 1});
       room_ -= each.lines - 1;
+    }
+  }
+
+  /// Adds whole rows until one does not fit, because a later one may refer to it. Paths stand
+  /// alone.
+  void place_extras(std::vector<Placed>& group, const std::vector<Ending::Row>& extras) {
+    bool is_full = false;
+    for (const Ending::Row& row : extras) {
+      if (row.verbatim) place(group, row);
+      if (row.verbatim || row.text.empty()) continue;
+      const std::string text = shown(row.text);
+      const std::size_t lines = wrapped(text, width_).size();
+      is_full = is_full || lines > room_;
+      if (is_full) continue;
+      room_ -= lines;
+      group.push_back({{row.name, text}, lines});
     }
   }
 
@@ -80,9 +97,9 @@ std::string ending_text(const Ending& ending, Look look, std::size_t columns) {
     const std::size_t more = ending.warnings.size() - warnings.size() + 1;
     warnings.back().row.text = fmt::format("{} more: see the details", more);
   }
-  for (const Ending::Row& row : ending.extras) layout.place(answer, row);
   layout.widen(warnings);
   layout.widen(answer);
+  layout.place_extras(answer, ending.extras);
   return rule_text(ending.title, std::min(columns, rule_columns), look) + layout.text(answer) +
          layout.text(warnings) + layout.text(unmetered) + layout.text(details);
 }

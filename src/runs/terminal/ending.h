@@ -27,7 +27,7 @@ struct Ending {
   std::string unmetered_name = "not metered";
   std::string details = {};  ///< the command that shows everything
   std::size_t free_rows =
-      0;  ///< So many rows of the answer, on GPUs and attempts, count in no limit.
+      0;  ///< So many rows of the answer, on GPUs, attempts and conversions, count in no limit.
 };
 
 /// Lays `ending` out in at most `most_ending_lines` of a terminal with so many `columns`. Only a

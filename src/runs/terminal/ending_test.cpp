@@ -35,6 +35,18 @@ TEST(Ending, LeavesOutEmptyRowsAndWrapsLongOnes) {
             "details      show it\n");
 }
 
+TEST(Ending, LeavesOutExtrasBeforeItCutsOffAReason) {
+  const Ending ending{.title = "title",
+                      .answer = {{"advice", "do this and that, because of it"}},
+                      .extras = {20, {"extra", "one two three four"}},
+                      .warnings = {"it is wrong, because of that"},
+                      .details = "show it"};
+  const std::string text = ending_text(ending, Look::plain, 30);
+  EXPECT_THAT(text, testing::Not(HasSubstr("…")));
+  EXPECT_THAT(text, HasSubstr(" four\nwarning "));
+  EXPECT_LE(height(text, 30), 15U);
+}
+
 TEST(Ending, KeepsAnswerWarningsAndCommandWithinFifteenLines) {
   std::string words = "first\n";
   for (int i = 0; i < 100; ++i) words += " 漢字";

@@ -69,14 +69,15 @@ std::string rounded(double value) {
 
 std::string rounded(double value, double uncertainty) {
   if (uncertainty == 0) return rounded(value);  // nobody knows it: no number is sure to be exact
-  const bool plain = std::isfinite(value) && value != 0 && !needs_exponent(value);
-  if (!plain || !std::isfinite(uncertainty))
+  const double size = std::max(std::abs(value), uncertainty);
+  if (!std::isfinite(value) || !std::isfinite(uncertainty) || needs_exponent(size))
     return fmt::format("{} ± {}", rounded(value), rounded(uncertainty));
-  const int after = decimals(value, 4);
-  const double unit = std::pow(10.0, -after);
+  const auto place_of = [](double number) { return int(std::floor(std::log10(number))); };
+  const int place = std::max(place_of(uncertainty) - 1, std::min(0, place_of(size) - 3));
+  const double unit = std::pow(10.0, place), nearest = std::round(value / unit) * unit;
   // A little less than the unit is let pass, which is the rounding of the division.
   const double up = std::max(0.0, std::ceil(uncertainty / unit - 1e-9)) * unit;
-  return fmt::format("{:.{}f} ± {:.{}f}", value, after, up, after);
+  return fmt::format("{0:.{2}f} ± {1:.{2}f}", nearest == 0 ? 0 : nearest, up, std::max(0, -place));
 }
 
 std::string money_text(double amount) {

@@ -12,8 +12,8 @@ namespace parajoule::terminal {
 /// Four significant digits without an exponent where that is readable: 0.01235, 12.35, 1234567.
 std::string rounded(double value);
 
-/// The same with its uncertainty to the same digit, rounded up: 12.35 ± 0.02. 0 stands for one that
-/// is not known, and is left out.
+/// The same with its uncertainty, which is rounded up. Both end at its second digit, or sooner:
+/// 660 ± 330, 12.35 ± 0.02. 0 stands for one that is not known, and is left out.
 std::string rounded(double value, double uncertainty);
 
 /// The decimal places that show `digits` significant digits, at most `most`; none for 0.

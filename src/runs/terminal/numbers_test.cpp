@@ -21,6 +21,22 @@ TEST(Prefix, OfNothingIsNone) {
   EXPECT_EQ(prefix_of(1e-12).factor, 1);
 }
 
+TEST(Digits, FollowTheUncertainty) {
+  EXPECT_EQ(rounded(661.7, 323.2), "660 ± 330");
+  EXPECT_EQ(rounded(16.53, 8.36), "16.5 ± 8.4");
+  EXPECT_EQ(rounded(12.3456, 0.0012), "12.35 ± 0.01");
+  EXPECT_EQ(rounded(-0.2, 20.9), "0 ± 21");
+  EXPECT_EQ(rounded(123456, 12), "123456 ± 12");
+}
+
+TEST(Amounts, CanBeSaidAloud) {
+  EXPECT_EQ(money_text(0.00005514), "under 0.01");
+  EXPECT_EQ(money_text(0.0551), "0.06");
+  EXPECT_EQ(money_text(108.2), "108");
+  EXPECT_EQ(mass_text(137'200), "137 kg");
+  EXPECT_EQ(energy_in_prose({190 / 3.6e6}, {0.000522}), "0.0528 Wh");
+}
+
 TEST(Duration, IsShownByItsTypeNotByItsCount) {
   EXPECT_EQ(time_in_prose(Hours(4.05)), "4 h 3 min");
   EXPECT_EQ(time_in_prose(base::Seconds(1230)), "20.5 min");

@@ -136,7 +136,7 @@ Sentences of_two(const Way& a, const Way& b, const Asked& asked) {
   if (found.half_width && !is_beyond_chance(found))
     return {fmt::format("These runs cannot tell whether the {} of {} and {} differs: {} {}.",
                         asked.what, a.name, b.name, b.name, change_text(found, asked.what)),
-            fmt::format("± is the 95 % interval over {}; more runs narrow it.", basis_of(found))};
+            fmt::format("The 95 % interval is over {}; more runs narrow it.", basis_of(found))};
   const bool second = *found.change_percent < 0;
   const Way &cheaper = second ? b : a, &dearer = second ? a : b;
   const Comparison saved = compared(dearer.series, cheaper.series, asked.quantity);
@@ -233,8 +233,10 @@ Sentences of_one(const Point& point, const Request& request) {
                                 energy(point.energy_kwh->mean), time, on, mean,
                                 point.label == "simulated" ? " (simulated)" : "")};
   if (const auto power = energy_per_device_hour(point); power && whole && point.servers == 0)
-    said.push_back(fmt::format("That is {} per {} hour.",
-                               energy_in_prose(KilowattHours{power->value}), device));
+    said.push_back(point.on_processors
+                       ? fmt::format("That is {} W per rank.", to_digits(1000 * power->value, 3))
+                       : fmt::format("That is {} per {} hour.",
+                                     energy_in_prose(KilowattHours{power->value}), device));
   if (request.versions.size() == 1 && whole)
     if (const auto cost = unit_cost_of(request.versions.front()))
       said.push_back(run::unit_cost_sentence(cost->unit, cost->text));
@@ -265,7 +267,7 @@ Sentences of_strangers(const std::vector<Point>& once, const Request& request) {
   const Point &least = *std::ranges::min_element(metered, {}, energy),
               &most = *std::ranges::max_element(metered, {}, energy);
   const auto told = [&](const Point& point) {
-    return energy_in_prose(KilowattHours{energy(point)}) +
+    return energy_in_prose(KilowattHours{energy(point)}, KilowattHours{energy(most)}) +
            (point.partial.empty() ? "" : " or more");
   };
   const std::string extremes = fmt::format("{} took the most energy, {}, and {} the least, {}.",

@@ -94,9 +94,10 @@ TEST(Answer, OfOneRunIsWhatItTook) {
 
 TEST(Answer, OfStrangersComparesNothing) {
   const std::string said = answer_of({{"a", 2, 4, 1, 0}, {"b", 30, 8, 1, 0}, {"c", 0.01, 1, 1, 0}});
-  EXPECT_EQ(said,
-            "b took the most energy, 30.0 kWh, and c the least, 10.0 Wh. Nothing says that these "
-            "runs did equal work, so none of them is the more efficient.");
+  EXPECT_EQ(
+      said,
+      "b took the most energy, 30.0 kWh, and c the least, 0.0100 kWh. Nothing says that these "
+      "runs did equal work, so none of them is the more efficient.");
 }
 
 TEST(Answer, DoesNotHideThatASavingCostsQuality) {

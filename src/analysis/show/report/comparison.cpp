@@ -213,9 +213,10 @@ Comparison compared(const Point& first, const Point& second, std::string_view qu
 
 std::string change_text(const Comparison& comparison) {
   const auto text = [](double change, const std::optional<double>& half_width) {
+    if (!half_width) return fmt::format("{:+.2f}", change);
     // An interval is never shown as zero.
-    return half_width ? fmt::format("{:+.2f} ± {:.2f}", change, std::max(*half_width, 0.01))
-                      : fmt::format("{:+.2f}", change);
+    return fmt::format("{0:+.{2}f} ± {1:.{2}f}", change, std::max(*half_width, 0.01),
+                       *half_width > 0 ? terminal::decimals(*half_width, 2, 2) : 2);
   };
   if (!comparison.change_percent) return "-";
   const std::string relative = text(*comparison.change_percent, comparison.half_width) + " %";
@@ -231,6 +232,12 @@ std::string amount_text(const Comparison& comparison) {
 }
 
 std::string change_text(const Comparison& comparison, std::string_view what) {
+  if (comparison.half_width && comparison.low <= -100 && !is_beyond_chance(comparison))
+    return fmt::format("took {} {} {}, but the runs scatter widely",
+                       percent_text(std::fabs(comparison.change_percent.value_or(0))),
+                       comparison.change_percent.value_or(0) < 0 ? "less" : "more", what);
+  if (comparison.half_width && !is_beyond_chance(comparison))
+    return fmt::format("takes {} {}", either_way_text(comparison.low, comparison.high), what);
   return fmt::format("{} {} {} {}", comparison.half_width ? "takes" : "took",
                      amount_text(comparison),
                      comparison.change_percent.value_or(0) < 0 ? "less" : "more", what);

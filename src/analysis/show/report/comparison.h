@@ -48,7 +48,7 @@ std::string change_text(const Comparison& comparison);
 /// "53 ± 11 %", "53 %": how much the second differs from the first, either way.
 std::string amount_text(const Comparison& comparison);
 /// "takes 53 ± 11 % less energy" of the second against the first, "took 53 % less energy" without
-/// an interval. `what`: energy, time.
+/// an interval, and both ends of one that includes zero. `what`: energy, time.
 std::string change_text(const Comparison& comparison, std::string_view what);
 
 /// Whether the interval leaves no change at all out.

@@ -118,7 +118,7 @@ wbr{display:none}
 /// Whether a column holds words in any row, which are aligned to the left.
 bool has_words(const Table& table, std::size_t column) {
   return std::ranges::any_of(table.rows, [&](const auto& row) {
-    return row[column].text.find_first_not_of("0123456789+-.<†∞ %") != std::string::npos;
+    return row[column].text.find_first_not_of("0123456789+-.<†∞≈ %") != std::string::npos;
   });
 }
 

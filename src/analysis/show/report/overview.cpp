@@ -67,7 +67,8 @@ Fact converted_fact(const Version& version, const std::string& name, std::string
     const auto amount = mean_amount(version.runs, what, label);
     if (!amount) continue;
     const std::string unit = amount->unit.empty() ? "" : fmt::format(" {}", amount->unit);
-    const std::string text = to_digits(amount->value, 4) + unit;
+    const std::string text =
+        what == "cost" ? terminal::money_text(amount->value) : terminal::mass_text(amount->value);
     if (!fact.value.empty()) {
       fact.notes.push_back(fmt::format("and {} {}", text, energy::name_of(label)));
       continue;

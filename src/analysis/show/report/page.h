@@ -151,7 +151,8 @@ struct Pages {
 /// anything are left out, and what all rows have in common is said once.
 void tidy(Table& table);
 
-/// Puts a question mark for each interval that reaches below zero, in a table of positive numbers.
+/// Marks a number as rough in place of an interval that reaches below zero, in a table of positive
+/// numbers.
 void mark_vague_intervals(Table& table);
 
 /// Leaves out the columns, and the rows, in which there is nothing but zeros, and names them below.

@@ -61,7 +61,9 @@ std::vector<Shown> numbers_of(const Request& request) {
        [&energy](const Point& point) { return in(energy, energy_kwh(point)); }},
       {{"time, " + time.name, "wall_minutes", true},
        [&time](const Point& point) { return in(time, wall_minutes(point)); }},
-      {{fmt::format("{}h per {} hour", power.name, request.device), "kwh_per_device_hour", true},
+      {{request.device == "rank" ? power.name + " per rank"
+                                 : fmt::format("{}h per {} hour", power.name, request.device),
+        "kwh_per_device_hour", true},
        [&power](const Point& point) { return in(power, energy_per_device_hour(point)); }},
       {{error, "error", true},
        [error](const Point& point) {  // never two metrics in one column

@@ -114,7 +114,7 @@ TEST(Target, SaysWhenStartUpDecidesTheOrder) {
 TEST(Target, HasNoIntervalThatReachesBelowZero) {
   std::ostringstream page;
   write_markdown(study_pages(study({{"a", {10.6, 16, never}}})).shown, page);
-  EXPECT_THAT(page.str(), HasSubstr("| 2 of 3 | 13.3 ± ? | 0.133 ± ? | 11 to 16 |"));
+  EXPECT_THAT(page.str(), HasSubstr("| 2 of 3 | ≈13 | ≈0.13 | 11 to 16 |"));
 }
 
 TEST(Target, MissingLeavesUnrelatedRunsTheirShortNames) {

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "analysis/show/report/page.h"
+#include "runs/terminal/numbers.h"
 
 namespace parajoule::report {
 namespace {
@@ -84,13 +85,15 @@ void mark_vague_intervals(Table& table) {
       Cell& cell = row[i];
       if (table.columns[i].aside || cell.spread.empty() || !cell.number) continue;
       if (cell.number->value <= 0 || cell.number->half_width <= cell.number->value) continue;
-      cell.spread = "?";
-      cell.number->half_width.reset();
+      cell.text = "≈" + terminal::to_digits(cell.number->value, 2);
+      cell.spread.clear();
+      cell.number.reset();
       any = true;
     }
   if (any)
     table.notes.emplace_back(
-        "± ? means that the runs are too few for their scatter: the interval reaches below zero.");
+        "≈ marks a mean of runs that are too few for their scatter: its interval would reach below "
+        "zero.");
 }
 
 void leave_out_zeros(Table& table) {

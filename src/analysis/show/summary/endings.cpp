@@ -279,8 +279,10 @@ Ending measure_ending(const run::Run& run, const std::string& details) {
   ending.extras.push_back({"whole nodes", wholes_line(run.accounts(), unit)});
   if (run.command.above_idle)
     ending.extras.push_back({"above idle", totals_line(*run.command.above_idle, unit)});
-  for (const std::string& line : converted(run))
-    ending.extras.push_back({run.job.records.size() > 1 ? "this run" : "in total", line});
+  for (const std::string& line : converted(run)) {
+    ending.answer.push_back({run.job.records.size() > 1 ? "this run" : "in total", line});
+    ++ending.free_rows;
+  }
   for (const NamedLine& line : job_lines(run)) ending.extras.push_back({line.name, line.text});
   const TrainingLines training = training_lines(run);
   const WasteLines waste = waste_lines(run);

@@ -46,10 +46,10 @@ TEST(SourcesText, ListsADeviceOnce) {
 TEST(WholesText, ShowsTheNodeAndWhatItHasOverItsParts) {
   const run::Run run = of({{steady("node", "node", 500), steady("package-0", "cpu", 100)}});
   const std::string text = wholes_text(run.accounts(), terminal::Look::plain);
-  EXPECT_THAT(text, HasSubstr("node         500.0 ± 50.0 Wh  node of the test\n"));
-  EXPECT_THAT(text, HasSubstr("  remainder  400.0 ± 51.0 Wh  beyond the measured parts\n"));
+  EXPECT_THAT(text, HasSubstr("node         500 ± 50 Wh  node of the test\n"));
+  EXPECT_THAT(text, HasSubstr("  remainder  400 ± 51 Wh  beyond the measured parts\n"));
   // In the sums it is not.
-  EXPECT_EQ(total_text(run.whole.totals.measured), "100.0 ± 10.0 Wh");
+  EXPECT_EQ(total_text(run.whole.totals.measured), "100 ± 10 Wh");
   EXPECT_THAT(sources_text(run.nodes, terminal::Look::plain), HasSubstr("a separate total"));
 }
 
@@ -59,7 +59,7 @@ TEST(WholesText, SaysThatPartsExceedTheirNode) {
                       {steady("node", "node", 100), steady("package-0", "cpu", 300)}})
                       .accounts(),
                   terminal::Look::plain);
-  EXPECT_THAT(text, AllOf(HasSubstr("node 0 node"), HasSubstr("-200.0 ± 31.7 Wh"),
+  EXPECT_THAT(text, AllOf(HasSubstr("node 0 node"), HasSubstr("-200 ± 32 Wh"),
                           HasSubstr("node 1 node: the parts exceed the whole")));
 }
 
@@ -72,7 +72,7 @@ TEST(SourcesText, SaysOfASensorThatItIsNotAdded) {
   const run::Run run = of({{steady("ina219 rail", "sensor", 9), steady("package-0", "cpu", 100)}});
   EXPECT_THAT(sources_text(run.nodes, terminal::Look::plain),
               HasSubstr("not added, because another source may include it"));
-  EXPECT_EQ(total_text(run.whole.totals.measured), "100.0 ± 10.0 Wh");
+  EXPECT_EQ(total_text(run.whole.totals.measured), "100 ± 10 Wh");
 }
 
 }  // namespace energy_text_test

@@ -124,6 +124,13 @@ std::vector<Converted> converted(const run::Run& run, const Conversion& conversi
   return amounts;
 }
 
+std::string amount_text(const Converted& amount) {
+  constexpr double smallest_coin = 0.01;
+  return amount.what == "cost" && amount.value < smallest_coin
+             ? terminal::money_text(amount.value)
+             : terminal::rounded(amount.value, amount.half_width);
+}
+
 }  // namespace
 
 std::string devices_text(const run::Run& run, const terminal::EnergyUnit& unit,
@@ -241,8 +248,7 @@ std::vector<std::string> converted(const run::Run& run) {
   for (const Conversion& conversion : wanted(run.conversions)) {
     std::vector<std::string> amounts;
     for (const Converted& amount : converted(run, conversion))
-      amounts.push_back(fmt::format("{} {}{}{}", energy::name_of(amount.label),
-                                    terminal::rounded(amount.value, amount.half_width),
+      amounts.push_back(fmt::format("{} {}{}{}", energy::name_of(amount.label), amount_text(amount),
                                     amount.unit.empty() ? "" : " ", amount.unit));
     lines.push_back(
         fmt::format("{}: {}", conversion.title,

@@ -207,7 +207,8 @@ WasteLines waste_lines(const run::Run& run) {
   const std::size_t shown = std::min(findings.size(), most_findings);
   for (const run::Finding& finding : std::span(findings).subspan(1, shown - 1)) {
     lines.others.text += (lines.others.text.empty() ? "" : "; ") + finding.title;
-    const std::string share = finding.share ? fmt::format(": {:.0f} %", 100 * *finding.share) : "";
+    const std::string share =
+        finding.share ? fmt::format(": {:.0f} % of the loop", 100 * *finding.share) : "";
     lines.others_with_advice.push_back(
         {name_of(finding, lines.others.name), finding.title + share});
     lines.others_with_advice.push_back({lines.advice.name, finding.remedy});
