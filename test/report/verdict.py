@@ -81,7 +81,7 @@ def one_verdict(bench: Bench) -> None:
     for output in (bench.output, bench.run("runs", "compare", "before", "<b>after")[1]):
         assert output.splitlines()[:len(said)] == said, output
     text = (bench.folder / "page/index.html").read_text()
-    assert html.escape(" ".join(said), quote=False) in text and "<b>after" not in text
+    assert all(f">{html.escape(each, quote=False)}<" in text for each in said) and "<b>after" not in text
 
     work = json.loads(bench.run("runs", "show", "--records", "before", "--json")[1])["training"]["work"]
     assert (work["unit"], work["count"]) == ("token", 30 * TOKENS_PER_STEP), work

@@ -26,6 +26,9 @@ inline std::string percent_text(double share) { return fmt::format("{:.0f} %", 1
 
 inline const Conditions& conditions_of(const Run& run) { return *run.training->conditions; }
 
+/// The compiler needs one more for dynamic shapes, and an evaluation needs both again.
+inline constexpr int usual_compilations = 4;
+
 /// Closing a gap saves no work, only the idle power. No meter resolves short gaps, so metered
 /// devices get their power before the first step.
 Cost at_idle_power(const Run& run, Cost cost);

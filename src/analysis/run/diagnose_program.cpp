@@ -52,8 +52,6 @@ std::optional<Finding> check_padding(const Run& run) {
 }
 
 std::optional<Finding> check_recompilation(const Run& run) {
-  // The compiler needs one more for dynamic shapes, and an evaluation needs both again.
-  constexpr int usual_compilations = 4;
   constexpr double cost_of_dynamic_graph = 3;  // in static ones; measured with bench/advice.py
   const auto& found = conditions_of(run).recompilation;
   if (!found || found->compilations <= usual_compilations) return {};

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "analysis/run/checks.h"
 #include "analysis/run/loading.h"
 #include "analysis/statistics/moments.h"
 
@@ -117,6 +118,26 @@ Attribution steps_without_warm_up(const Training& training) {
   return steps;
 }
 
+Seconds time_in_steps(const StepGroup& before, const StepGroup& group) {
+  return group.mean * double(group.last_step - before.last_step);
+}
+
+/// Returns the cost of the groups after the first. A pause has another power than the steps, so
+/// groups with one are left out, unless all have one.
+Cost cost_for_power_of_steps(const Run& run, std::span<const StepGroup> groups) {
+  constexpr double longest_without_pause = 1.01;
+  Cost cost;
+  Seconds begin = groups.front().end;
+  for (std::size_t i = 1; i < groups.size(); ++i) {
+    const Seconds length = groups[i].end - groups[i - 1].end;
+    if (length <= longest_without_pause * time_in_steps(groups[i - 1], groups[i])) continue;
+    if (groups[i - 1].end > begin) cost += run.cost_within({begin, groups[i - 1].end});
+    begin = groups[i].end;
+  }
+  if (groups.back().end > begin) cost += run.cost_within({begin, groups.back().end});
+  return cost.time > Seconds(0) ? cost : run.cost_within({groups.front().end, groups.back().end});
+}
+
 /// Neighbouring steps share their disturbances, so this compares the means of a few parts.
 std::optional<Scatter> scatter_of_steps(const Run& run) {
   constexpr std::size_t fewest_parts = 4, most_parts = 10;
@@ -127,11 +148,11 @@ std::optional<Scatter> scatter_of_steps(const Run& run) {
   std::vector<double> times, energies;
   for (std::size_t part = 0; part < parts; ++part) {
     const std::size_t before = part * count / parts, last = (part + 1) * count / parts;
-    double seconds = 0;
-    for (std::size_t i = before + 1; i <= last; ++i)
-      seconds += groups[i].mean.count() * double(groups[i].last_step - groups[i - 1].last_step);
-    times.push_back(seconds / double(groups[last].last_step - groups[before].last_step));
-    const Cost cost = run.cost_within({groups[before].end, groups[last].end});
+    const auto own = std::span(groups).subspan(before, last - before + 1);
+    Seconds time{0};
+    for (std::size_t i = 1; i < own.size(); ++i) time += time_in_steps(own[i - 1], own[i]);
+    times.push_back(time.count() / double(own.back().last_step - own.front().last_step));
+    const Cost cost = cost_for_power_of_steps(run, own);
     if (label && cost.time > Seconds(0))
       energies.push_back(times.back() * cost.energy(*label).value / cost.time.count());
   }
@@ -168,6 +189,11 @@ RecurringCosts load_recurring_costs(const RecordRows& rows, const Run& run,
     costs.activities[Activity::stall] =
         training.whole[Activity::stall] *
         (attempt.stalled.time / (attempt.stalled + attempt.hang).time);
+  if (training.conditions)
+    if (const auto& again = training.conditions->recompilation;
+        again && again->compilations > usual_compilations)
+      costs.activities[Activity::compilation] =
+          training.whole[Activity::compilation] * again->share;
   const Seconds all = costs.activities.total().time;
   if (costs.scatter && all > Seconds(0))
     for (double* error : {&costs.scatter->energy, &costs.scatter->time})

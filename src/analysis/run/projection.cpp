@@ -11,9 +11,15 @@
 namespace parajoule::run {
 namespace {
 
+/// Recompilations recur in a sample, but the compiler limits their number.
+Cost growing_cost(const Work& run) {
+  return run.recurring.activities.sum(
+      [](Activity activity) { return activity != Activity::compilation; });
+}
+
 /// A run that ends just before a pause has less than its share of pauses.
 Cost cost_once(const Work& run) {
-  Cost once = run.once;
+  Cost once = run.once + run.recurring.activities[Activity::compilation];
   once.time = std::max(once.time, base::Seconds(0));
   for (const energy::Label label : labels)
     once.energy(label) = std::max(once.energy(label), base::Joules{});
@@ -31,14 +37,17 @@ double share_of_energy(const Cost& part, const Cost& whole) {
 
 double work_in(const JobLength& length, std::span<const Work> runs, WorkUnit unit) {
   if (!length.unit) {
-    base::Seconds once{0};
-    for (const Work& run : runs) once += cost_once(run).time / double(runs.size());
+    base::Seconds once{0}, per_unit{0};
+    for (const Work& run : runs) {
+      once += cost_once(run).time / double(runs.size());
+      per_unit += growing_cost(run).time / run.count(unit) / double(runs.size());
+    }
     if (length.amount <= once.count())
       throw base::Error(base::Fault::usage,
                         fmt::format("--job-length: give more than the {} that the job takes for "
                                     "its start and end",
                                     terminal::spoken(once)));
-    return (length.amount - once.count()) / mean_cost_per(runs, unit).time.count();
+    return (length.amount - once.count()) / per_unit.count();
   }
   if (std::ranges::any_of(runs, [&](const Work& run) { return run.count(*length.unit) <= 0; }))
     throw base::Error(base::Fault::usage,
@@ -49,7 +58,7 @@ double work_in(const JobLength& length, std::span<const Work> runs, WorkUnit uni
 }
 
 Cost projected_cost(const Work& run, WorkUnit unit, double work) {
-  return cost_once(run) + run.cost_per(unit) * work;
+  return cost_once(run) + growing_cost(run) * (work / run.count(unit));
 }
 
 double growth_of_cause(std::string_view cause, const Work& run, const Attribution& whole,
@@ -62,7 +71,7 @@ double growth_of_cause(std::string_view cause, const Work& run, const Attributio
   if (cause == "start_up" || cause == "recompilation" || cause == "lost_work") return 1;
   if (cause == "stall") return growth(recurring[Activity::stall], whole[Activity::stall]);
   if (cause == "idle_gpus") {
-    const base::Seconds once = cost_once(run).time, loop = recurring.total().time;
+    const base::Seconds once = cost_once(run).time, loop = growing_cost(run).time;
     return (once + loop * factor) / (once + loop);
   }
   for (const auto& [activity, waiting] : pause_kinds)

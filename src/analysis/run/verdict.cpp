@@ -103,6 +103,7 @@ Cause cause_behind(Activity activity) {
   if (activity == wait_slow_rank) return {"slow_rank", names_of(activity).title};
   if (activity == wait_pipeline) return {"pipeline_bubble", "the pipeline bubble"};
   if (activity == wait_unknown) return {"unknown_wait", "other waiting"};
+  if (activity == compilation) return {"recompilation", "recompilation"};
   if (activity == stall) return {"stall", "stalls"};
   return {names_of(activity).key, names_of(activity).title};
 }
@@ -133,6 +134,7 @@ std::vector<Cause> causes_of(const Versions& versions, const Verdict& verdict) {
   double passes = 0, change_of_passes = 0;
   for (const ActivityNames& names : activities) {
     const Activity activity = names.activity;
+    if (verdict.job_work && activity == Activity::compilation) continue;  // as in `projected_cost`
     const double change = points_of(activity, 1) - points_of(activity, 0);
     add_to_cause(cause_behind(activity), change, causes);
     if (!is_compute(activity) || activity == Activity::update) continue;

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "analysis/testing/made_up_job.h"
+#include "analysis/testing/made_up_program.h"
 #include "analysis/testing/made_up_training.h"
 #include "metering/testing/test_record.h"
 
@@ -111,6 +112,31 @@ TEST(VerdictOnWork, TakesNoShortRunForASaving) {
   ASSERT_EQ(verdict.unseen.size(), 1U);
   EXPECT_TRUE(verdict.unseen[0].is_left_out);
   EXPECT_EQ(verdict.unseen[0].version, 1U);
+}
+
+TEST(VerdictOnWork, HasRecompilationsInASampleButOnlyOnceInTheWholeJob) {
+  const auto compiled = [](int compilations) {
+    MadeUpProgram program{
+        .facts = {{"compilations", fmt::to_string(compilations)},
+                  {"recompilation_seconds", fmt::to_string(5 * (compilations - 1))}}};
+    for (int step = 0; step < compilations; ++step)
+      program.before_steps[step] = {{"compilation", 5}};
+    const store::TemporaryFolder folder;
+    return VersionRuns{{load_run(program.write(folder.path())).job.work().value()}};
+  };
+  const VersionRuns before = compiled(7), after = compiled(2);
+  const Verdict verdict = verdict_on(before, after, measured).value();
+  EXPECT_NEAR(verdict.energy.percent, -50, 0.1);  // The steps take 30 s.
+  EXPECT_EQ(verdict.causes.at(0).key, "recompilation");
+  const Change job =
+      verdict_on(before, after, measured, JobLength{1e4, WorkUnit::step}).value().energy;
+  EXPECT_NEAR(job.first - job.second, 5 * 5 * 100, 1);
+}
+
+TEST(VerdictOnWork, TakesNoPauseForScatter) {
+  const MadeUpTraining training{.evaluation = {20, 30}};
+  const Change::Interval interval = verdict_of(training, training).energy.interval.value();
+  EXPECT_LT(interval.high - interval.low, 0.1);
 }
 
 TEST(VerdictOnWork, NeedsTheEnergyOfItsLabel) {

@@ -149,7 +149,9 @@ std::string energies_text(const Run& run, const Cost& cost) {
 }
 
 std::string work_text(WorkUnit unit, double count) {
-  const std::string number = terminal::units::count_in_words(count);
+  constexpr double million = 1e6;  // From here on, three digits are enough.
+  const std::string number = terminal::units::count_in_words(
+      count < million ? count : std::stod(fmt::format("{:.3g}", count)));
   return fmt::format("{} {}{}", number, noun_of(unit), number == "1" ? "" : "s");
 }
 

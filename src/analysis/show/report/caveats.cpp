@@ -55,7 +55,8 @@ void add_caveats(const Request& request, Page& page) {
   const auto cost = cost_to_target(request);
   if (!cost && request.target.is_set())
     page.not_supported.emplace_back("The target is not used: no run has evaluations of it.");
-  if (request.versions.size() != 1) warn_of_start_up(start_ups(request, cost), page);
+  if (request.versions.size() != 1 && !page.verdict)
+    warn_of_start_up(start_ups(request, cost), page);
   std::vector<std::string> incomplete;
   for (const RunDigest& run : request.incomplete)
     incomplete.push_back(fmt::format("{} ({}, {})", run.run.name, run.run.id, run.incomplete));

@@ -30,6 +30,7 @@ h3{font-size:1rem;margin:1.4rem 0 .4rem}
 a{color:var(--mark)}
 nav{font-size:.92rem;columns:2;column-gap:2rem;margin:1rem 0}
 nav a{display:block;text-decoration:none;padding:.1rem 0;break-inside:avoid}
+.reasons{margin:-.7rem 0 1rem;padding-left:1.1rem}
 .verdict{display:grid;grid-template-columns:repeat(auto-fit,minmax(min(100%,24rem),1fr));gap:1rem}
 .verdict>div{background:var(--wash);border-left:4px solid #1a7f37;padding:.6rem 1rem}
 .verdict>div.not{border-color:#bf8700}
@@ -191,6 +192,15 @@ void write(const Figure& figure, std::ostream& out) {
 
 void write_paragraph(std::string_view kind, const std::string& text, std::ostream& out) {
   if (!text.empty()) fmt::print(out, "<p class=\"{}\">{}</p>\n", kind, escaped(text));
+}
+
+/// The first sentence is the verdict, and the others qualify it.
+void write_verdict(const std::vector<std::string>& sentences, std::ostream& out) {
+  write_paragraph("answer", sentences.front(), out);
+  out << "<ul class=\"reasons\">\n";
+  for (std::size_t i = 1; i < sentences.size(); ++i)
+    fmt::print(out, "<li>{}</li>\n", escaped(sentences[i]));
+  out << "</ul>\n";
 }
 
 void write_facts(const Overview::Job& job, std::ostream& out) {
@@ -366,7 +376,10 @@ void write_html(const Page& page, std::ostream& out) {
       page.overview && page.overview->jobs.size() > 1 ? " class=\"pair\"" : "");
   const std::string answer = fmt::to_string(fmt::join(page.answer, " "));
   const bool begins_with_answer = !page.overview || page.overview->follows_answer;
-  if (begins_with_answer) write_paragraph("answer", answer, out);
+  if (page.verdict)
+    write_verdict(page.answer, out);
+  else if (begins_with_answer)
+    write_paragraph("answer", answer, out);
   if (page.overview) write(*page.overview, out);
   if (!begins_with_answer) write_paragraph("note", answer, out);
   out << "<div class=\"verdict\">\n";

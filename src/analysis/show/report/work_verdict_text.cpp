@@ -134,9 +134,9 @@ std::string once_sentence(const WorkVerdict& verdict) {
   const double first = std::max(0.0, found.once[0].energy(found.label).value),
                second = std::max(0.0, found.once[1].energy(found.label).value);
   if (std::max(first, second) <= 0) return {};
-  std::string text = fmt::format("What comes once, such as the start, is {}: {}.",
-                                 found.job_work ? "counted once" : "not counted",
-                                 joules_instead_of(first, second));
+  std::string text =
+      fmt::format("What comes once, such as the start, is {}: {}.",
+                  found.job_work ? "included" : "not counted", joules_instead_of(first, second));
   if (found.job_work || found.energy.percent >= 0 || !shows_a_difference(found.energy)) return text;
   const double break_even = (second - first) / (found.energy.first - found.energy.second);
   if (break_even <= found.work[1]) return text;
