@@ -168,8 +168,8 @@ TEST(MeasureText, ConvertsOnLinesOfTheirOwnAndByLabel) {
   const std::string plain = text_of(mixed());
   const std::string text = text_of(mixed(), 100, conversions);
   // 1234 J are 342.8 microjoules of a megawatt hour, or 3.428e-4 kWh; with PUE 2 twice as much.
-  EXPECT_THAT(text, HasSubstr("with PUE 2: measured 0.0006856"));
-  EXPECT_THAT(text, HasSubstr("CO2 at 3600 g per kWh and PUE 2: measured 2.468"));
+  EXPECT_THAT(text, HasSubstr("with PUE 2: measured 0.000686 ± 0.000069"));
+  EXPECT_THAT(text, HasSubstr("CO2 at 3600 g per kWh and PUE 2: measured 2.47 ± 0.25"));
   EXPECT_THAT(text, HasSubstr("cost at 36 per kWh and PUE 2: measured 0.0247 ± 0.0025"));
   std::istringstream lines(plain);
   for (std::string line; std::getline(lines, line);) EXPECT_THAT(text, HasSubstr(line));
@@ -227,7 +227,8 @@ TEST(MeasureEnding, HasFifteenLinesForALargeJobWithEverything) {
   }
   for (const std::size_t columns : {80, 100}) {
     const std::string text = ending_of(run, columns, {.pue = 2, .carbon = 300, .price = 1});
-    EXPECT_LE(std::ranges::count(text, '\n'), 15 + 3) << text;  // Conversions take no room.
+    // The row above idle and three conversions of two lines each have room of their own.
+    EXPECT_LE(std::ranges::count(text, '\n'), 15 + 1 + 3 * 2) << text;
     EXPECT_THAT(text, HasSubstr("cost at 1 per kWh"));
     std::istringstream lines(text);
     for (std::string line; std::getline(lines, line);)

@@ -98,9 +98,9 @@ TEST(TrainEnding, BeginsWithTheResultAndKeepsTheWarnings) {
   EXPECT_EQ(line_of(text, "time"), "40.0 s for 384 samples on 2 training ranks");
   EXPECT_EQ(line_of(text, "speed"),
             "9.600 samples/s in the whole run; 9.481 after step 1");  // 256 in 27 s
-  EXPECT_THAT(
-      text, testing::ContainsRegex("energy +1.111 ± [0-9.]+ Wh measured, mean 100.0 W .CPU.\n"
-                                   "energy +0.04000 ± [0-9.]+ Wh modelled, mean 3.6 W .memory.\n"));
+  EXPECT_THAT(text,
+              testing::ContainsRegex("energy +1.111 ± [0-9.]+ Wh measured, mean 100.0 W .CPU.\n"
+                                     "energy +0.040 ± [0-9.]+ Wh modelled, mean 3.6 W .memory.\n"));
   EXPECT_EQ(line_of(text, "time use"), "backward 45 %, forward 30 %, end 18 %");
   EXPECT_EQ(line_of(text, "warning"), "a sample was skipped");
   EXPECT_EQ(line_of(text, "not metered"), "GPUs");
@@ -143,11 +143,11 @@ TEST(Summary, JoinsWorkAndEnergyWithMeasuredAndModelledApart) {
   const std::string text = summary_of(made_record(folder));
   EXPECT_EQ(line_of(text, "wall time"), "40.0 s");
   EXPECT_EQ(line_of(text, "devices (ranks that train)"), "2");
-  EXPECT_EQ(line_of(text, "device hours"), "0.02222");                     // 2 * 40 s
-  EXPECT_EQ(line_of(text, "samples per device hour"), "17280");            // 384 samples
-  EXPECT_EQ(line_of(text, "passes per device hour"), "270.0");             // 6 passes
-  EXPECT_THAT(line_of(text, "energy measured"), HasSubstr("1.111 ± "));    // 4000 J
-  EXPECT_THAT(line_of(text, "energy modelled"), HasSubstr("0.04000 ± "));  // 144 J
+  EXPECT_EQ(line_of(text, "device hours"), "0.02222");                   // 2 * 40 s
+  EXPECT_EQ(line_of(text, "samples per device hour"), "17280");          // 384 samples
+  EXPECT_EQ(line_of(text, "passes per device hour"), "270.0");           // 6 passes
+  EXPECT_THAT(line_of(text, "energy measured"), HasSubstr("1.111 ± "));  // 4000 J
+  EXPECT_THAT(line_of(text, "energy modelled"), HasSubstr("0.040 ± "));  // 144 J
   EXPECT_EQ(line_of(text, "kWh per device hour measured"), "0.05000");
   EXPECT_EQ(line_of(text, "kWh per device hour modelled"), "0.001800");
   EXPECT_EQ(line_of(text, "Wh per 1000 samples measured"), "2.894");
@@ -159,7 +159,7 @@ TEST(Summary, SaysOfEveryEnergyWhatItCoversAndItsLabel) {
   const std::string text = summary_of(made_record(folder));
   EXPECT_THAT(line_of(text, "package-0"), testing::MatchesRegex("measured 1.111 ± .* Wh 100.0 W"));
   EXPECT_THAT(text, HasSubstr("covers cpu package 0, RAPL powercap\n"));
-  EXPECT_THAT(line_of(text, "memory"), testing::MatchesRegex("modelled 0.04000 ± .* Wh 3.6 W"));
+  EXPECT_THAT(line_of(text, "memory"), testing::MatchesRegex("modelled 0.040 ± .* Wh 3.6 W"));
   EXPECT_THAT(text, HasSubstr("covers memory of the node, 16 GiB\n"));
   EXPECT_THAT(text, HasSubstr("formula 0.375 W/GiB\n"));
   EXPECT_THAT(text, HasSubstr("GPUs: no libnvidia-ml; install the driver\n"));
@@ -184,7 +184,7 @@ TEST(Summary, PutsTheSettledPartBesideTheWhole) {
   EXPECT_THAT(text, HasSubstr("whole run  without the first step"));
   EXPECT_EQ(line_of(text, "wall time"), "40.0 s 27.0 s");
   EXPECT_THAT(line_of(text, "energy measured"),
-              testing::MatchesRegex("1.111 ± .* Wh 0.7500 ± .* Wh"));
+              testing::MatchesRegex("1.111 ± .* Wh 0.750 ± .* Wh"));
   EXPECT_EQ(line_of(text, "kWh per device hour measured"), "0.05000 0.05000");
 }
 
@@ -349,8 +349,8 @@ TEST(Numbers, AreReadAtAGlance) {
   EXPECT_EQ(terminal::rounded(12.3456, 0.0101), "12.35 ± 0.02");
   EXPECT_EQ(terminal::rounded(12.3456, 1e-9), "12.35 ± 0.01");
   EXPECT_EQ(terminal::rounded(12.3456, 0), "12.35");
-  EXPECT_EQ(terminal::rounded(123456, 20000.5), "123456 ± 20001");
-  EXPECT_EQ(terminal::rounded(0, 0.5), "0 ± 0.5000");
+  EXPECT_EQ(terminal::rounded(123456, 20000.5), "123000 ± 21000");
+  EXPECT_EQ(terminal::rounded(0, 0.5), "0.00 ± 0.50");
   EXPECT_EQ(terminal::spoken(Seconds(0)), "0.0 s");
   EXPECT_EQ(terminal::spoken(Seconds(0.00473)), "4.7 ms");
   EXPECT_EQ(terminal::spoken(Seconds(0.0499)), "50 ms");

@@ -69,8 +69,9 @@ std::string rounded(double value) {
 
 std::string rounded(double value, double uncertainty) {
   if (uncertainty == 0) return rounded(value);  // nobody knows it: no number is sure to be exact
+  constexpr double smallest_plain = 1e-8;
   const double size = std::max(std::abs(value), uncertainty);
-  if (!std::isfinite(value) || !std::isfinite(uncertainty) || needs_exponent(size))
+  if (!std::isfinite(value) || !std::isfinite(uncertainty) || size < smallest_plain || size >= 1e15)
     return fmt::format("{} ± {}", rounded(value), rounded(uncertainty));
   const auto place_of = [](double number) { return int(std::floor(std::log10(number))); };
   const int place = std::max(place_of(uncertainty) - 1, std::min(0, place_of(size) - 3));

@@ -26,6 +26,7 @@ TEST(Digits, FollowTheUncertainty) {
   EXPECT_EQ(rounded(16.53, 8.36), "16.5 ± 8.4");
   EXPECT_EQ(rounded(12.3456, 0.0012), "12.35 ± 0.01");
   EXPECT_EQ(rounded(-0.2, 20.9), "0 ± 21");
+  EXPECT_EQ(rounded(8.917e-5, 8.921e-6), "0.0000892 ± 0.0000090");
   EXPECT_EQ(rounded(123456, 12), "123456 ± 12");
 }
 

@@ -31,6 +31,8 @@ namespace {
 using terminal::Ending;
 using Texts = std::vector<std::string>;
 
+constexpr std::size_t usual_columns = 67;  // beside the row's name
+
 template <energy::Label label>
 std::string labelled_text(const energy::Total<label>& total, const terminal::EnergyUnit& unit) {
   return fmt::format("{} {}{}", unit.text(total.energy(), total.uncertainty()),
@@ -44,7 +46,6 @@ void add_rows(std::vector<Ending::Row>& rows, const std::vector<NamedLine>& line
 
 /// Adds each total with what it covers, the GPUs, and what `--save-energy` has saved.
 void add_energy_rows(Ending& ending, const run::Run& run) {
-  constexpr std::size_t usual_columns = 67;  // beside the row's name
   const energy::Totals& totals = run.whole.totals;
   Texts texts;
   const auto add = [&]<energy::Label label>(const std::optional<energy::Total<label>>& total) {
@@ -65,6 +66,19 @@ void add_energy_rows(Ending& ending, const run::Run& run) {
   add_rows(ending.answer, gpus);
   ending.free_rows = gpus.size();
   add_rows(ending.answer, saving_lines(run::saving_proof(run)));
+}
+
+/// Adds the rows that options have asked for. They get room of their own, so that no finding gives
+/// way.
+void add_requested_rows(Ending& ending, const run::Run& run) {
+  std::vector<NamedLine> lines;
+  if (run.command.above_idle)
+    lines.push_back({"above idle", totals_line(*run.command.above_idle, run::unit_of(run))});
+  for (const std::string& line : converted(run))
+    lines.push_back({run.job.records.size() > 1 ? "this run" : "in total", line});
+  add_rows(ending.answer, lines);
+  for (const NamedLine& line : lines)
+    ending.free_rows += terminal::wrapped(line.text, usual_columns).size();
 }
 
 std::string largest_shares(const run::Run& run) {
@@ -277,12 +291,7 @@ Ending measure_ending(const run::Run& run, const std::string& details) {
                    {"time", times_text(run)}};
   add_energy_rows(ending, run);
   ending.extras.push_back({"whole nodes", wholes_line(run.accounts(), unit)});
-  if (run.command.above_idle)
-    ending.extras.push_back({"above idle", totals_line(*run.command.above_idle, unit)});
-  for (const std::string& line : converted(run)) {
-    ending.answer.push_back({run.job.records.size() > 1 ? "this run" : "in total", line});
-    ++ending.free_rows;
-  }
+  add_requested_rows(ending, run);
   for (const NamedLine& line : job_lines(run)) ending.extras.push_back({line.name, line.text});
   const TrainingLines training = training_lines(run);
   const WasteLines waste = waste_lines(run);
