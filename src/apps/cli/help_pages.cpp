@@ -46,7 +46,7 @@ std::vector<HelpPage> measuring_pages() {
        "parajoule report last\n"
        "parajoule report records --to comparison",
        {{"Main options", "--to --records --watch"},
-        {"Comparing runs", "--target-error --target-loss --population-deviation"},
+        {"Comparing runs", "--job-length --target-error --target-loss --population-deviation"},
         {"What the meters do not see", "--node-watts --supply-loss --cooling"},
         {"Tables of runs", "--devices-per-node --bias --dates --decimal"}}},
       {"parajoule import", "parajoule import --zone +01:00 nvidia-smi.csv"},
