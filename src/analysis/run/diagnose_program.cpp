@@ -42,19 +42,16 @@ std::optional<Finding> check_padding(const Run& run) {
   const std::string_view situation = !conditions.has_fixed_length ? "padding"
                                      : needs_one_shape            ? "padding of a compiled model"
                                                                   : "padding to one length";
-  return costing(
-      training, passes * *conditions.padding,
-      {.cause = "padding",
-       .title = fmt::format("padding ({} of the tokens)", percent_text(*conditions.padding)),
-       .evidence =
-           fmt::format("{} of the tokens were padding{}", percent_text(*conditions.padding),
-                       conditions.has_fixed_length ? ", and all batches had the same length" : ""),
-       .remedy = remedy_for(situation, run)});
+  return costing(training, passes * *conditions.padding,
+                 {.cause = "padding",
+                  .title = "padding",
+                  .evidence = fmt::format(
+                      "{} of the tokens were padding{}", percent_text(*conditions.padding),
+                      conditions.has_fixed_length ? ", and all batches had the same length" : ""),
+                  .remedy = remedy_for(situation, run)});
 }
 
 std::optional<Finding> check_recompilation(const Run& run) {
-  // The compiler needs one more for dynamic shapes, and an evaluation needs both again.
-  constexpr int usual_compilations = 4;
   constexpr double cost_of_dynamic_graph = 3;  // in static ones; measured with bench/advice.py
   const auto& found = conditions_of(run).recompilation;
   if (!found || found->compilations <= usual_compilations) return {};

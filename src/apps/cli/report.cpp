@@ -12,11 +12,13 @@
 #include <fmt/format.h>
 
 #include "analysis/show/report/find_predictions.h"
+#include "analysis/show/report/named_runs.h"
 #include "analysis/show/report/report_input.h"
 #include "analysis/show/report/study_page.h"
 #include "analysis/show/report/verdict_section.h"
 #include "analysis/show/report/write_page.h"
 #include "apps/cli/commands.h"
+#include "apps/cli/job_length.h"
 #include "apps/cli/notation.h"
 #include "base/error.h"
 #include "base/text.h"
@@ -39,6 +41,7 @@ struct ReportArguments {
   double bias = 0;
   double target_error = 0;  ///< none given
   double target_loss = 0;   ///< none given
+  std::optional<run::JobLength> job_length = {};
   bool population = false;
   bool watch = false;
 };
@@ -67,6 +70,7 @@ report::Request request_of(const ReportArguments& arguments, report::ReportInput
                           .findings = std::move(input.findings),
                           .published = std::move(input.published),
                           .assumed = arguments.assumed,
+                          .job_length = arguments.job_length,
                           .population = arguments.population};
   if (arguments.target_error > 0) request.target.error = arguments.target_error;
   if (arguments.target_loss > 0) request.target.loss = arguments.target_loss;
@@ -94,8 +98,13 @@ std::filesystem::path input_path(const std::string& word, const std::string& rec
 /// Writes the page, and returns the lines for the terminal.
 std::string make(const ReportArguments& arguments, int refresh_seconds) {
   report::ReportInput input{.notation = notation_of(arguments.notation)};
-  for (const std::string& path : arguments.inputs)
-    add_path(input_path(path, arguments.records), input);
+  for (const std::string& word : arguments.inputs) {
+    const std::filesystem::path path = input_path(word, arguments.records);
+    if (arguments.inputs.size() > 1 && path != word && path.extension() == ".db")
+      report::add_named_runs(path, word, input);
+    else
+      add_path(path, input);
+  }
   report::add_incomplete_runs(input);
   report::complete(input);
   report::find_predictions(input);
@@ -242,7 +251,7 @@ void add_report(CLI::App& app, Chosen& chosen) {
       app.add_subcommand("report", "make one page of tables and figures from recorded runs");
   add_typed(*command, "inputs", arguments->inputs, "PATH...",
             "records, folders of records, studies, CSV of runs (docs/report.md); or a run's id, a "
-            "name (its last run), or last")
+            "name (alone its last run, else with its repeats), or last")
       ->required();
   add_typed(*command, "--records", arguments->records, "DIR",
             "folder of the records (default: PARAJOULE_RECORDS, else records)");
@@ -256,6 +265,7 @@ void add_report(CLI::App& app, Chosen& chosen) {
       ->check(terminal::within(0, 1));
   command->add_flag("--population-deviation", arguments->population,
                     "divide by n in standard deviations, as Huber et al. do, not by n - 1");
+  add_job_length(*command, arguments->job_length);
   add_target_options(*command, *arguments);
   add_notation(*command, arguments->notation);
   command->add_flag("--watch", arguments->watch,

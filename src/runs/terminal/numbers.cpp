@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "metering/store/file_name.h"
+#include "runs/terminal/units.h"
 
 namespace parajoule::terminal {
 namespace {
@@ -51,6 +52,12 @@ std::string to_digits(double value, int digits) {
   return fmt::format("{:.{}f}", value, value == 0 ? digits - 1 : decimals(value, digits, 17));
 }
 
+double to_two_digits(double value) {
+  if (value == 0 || !std::isfinite(value)) return value;
+  const double unit = std::pow(10.0, std::floor(std::log10(std::abs(value))) - 1);
+  return std::round(value / unit) * unit;
+}
+
 std::string three_digits(double value) { return fmt::format("{:.{}f}", value, decimals(value, 3)); }
 
 std::string rounded(double value) {
@@ -62,14 +69,27 @@ std::string rounded(double value) {
 
 std::string rounded(double value, double uncertainty) {
   if (uncertainty == 0) return rounded(value);  // nobody knows it: no number is sure to be exact
-  const bool plain = std::isfinite(value) && value != 0 && !needs_exponent(value);
-  if (!plain || !std::isfinite(uncertainty))
+  constexpr double smallest_plain = 1e-8;
+  const double size = std::max(std::abs(value), uncertainty);
+  if (!std::isfinite(value) || !std::isfinite(uncertainty) || size < smallest_plain || size >= 1e15)
     return fmt::format("{} ± {}", rounded(value), rounded(uncertainty));
-  const int after = decimals(value, 4);
-  const double unit = std::pow(10.0, -after);
+  const auto place_of = [](double number) { return int(std::floor(std::log10(number))); };
+  const int place = std::max(place_of(uncertainty) - 1, std::min(0, place_of(size) - 3));
+  const double unit = std::pow(10.0, place), nearest = std::round(value / unit) * unit;
   // A little less than the unit is let pass, which is the rounding of the division.
   const double up = std::max(0.0, std::ceil(uncertainty / unit - 1e-9)) * unit;
-  return fmt::format("{:.{}f} ± {:.{}f}", value, after, up, after);
+  return fmt::format("{0:.{2}f} ± {1:.{2}f}", nearest == 0 ? 0 : nearest, up, std::max(0, -place));
+}
+
+std::string money_text(double amount) {
+  if (amount > 0 && amount < 0.005) return "under 0.01";
+  return fmt::format("{:.{}f}", amount, decimals(amount, 3, 2));
+}
+
+std::string mass_text(double grams) {
+  static constexpr std::array<units::Unit, 4> masses{
+      {{1e-3, " mg"}, {1, " g"}, {1e3, " kg"}, {1e6, " t"}}};
+  return units::in(masses, grams);
 }
 
 std::string spoken(base::Seconds time) {

@@ -12,8 +12,8 @@ namespace parajoule::terminal {
 /// Four significant digits without an exponent where that is readable: 0.01235, 12.35, 1234567.
 std::string rounded(double value);
 
-/// The same with its uncertainty to the same digit, rounded up: 12.35 ± 0.02. 0 stands for one that
-/// is not known, and is left out.
+/// The same with its uncertainty, which is rounded up. Both end at its second digit, or sooner:
+/// 660 ± 330, 12.35 ± 0.02. 0 stands for one that is not known, and is left out.
 std::string rounded(double value, double uncertainty);
 
 /// The decimal places that show `digits` significant digits, at most `most`; none for 0.
@@ -22,8 +22,16 @@ int decimals(double value, int digits, int most = 8);
 /// Rounded to so many digits, and never with an exponent.
 std::string to_digits(double value, int digits);
 
+/// Returns 1200 for 1234.
+double to_two_digits(double value);
+
 /// Three digits of a prediction: 0.290, 29.6, 1234, 0.
 std::string three_digits(double value);
+
+/// A price without a currency: 108, 1.23, under 0.01.
+std::string money_text(double amount);
+/// Three digits: 41.2 g, 137 kg, 2.50 t.
+std::string mass_text(double grams);
 
 /// 12.3 s, 2 min 04 s, 3 h 02 min 05 s.
 std::string spoken(base::Seconds time);

@@ -48,7 +48,7 @@ std::string change_text(const Comparison& comparison);
 /// "53 ± 11 %", "53 %": how much the second differs from the first, either way.
 std::string amount_text(const Comparison& comparison);
 /// "takes 53 ± 11 % less energy" of the second against the first, "took 53 % less energy" without
-/// an interval. `what`: energy, time.
+/// an interval, and both ends of one that includes zero. `what`: energy, time.
 std::string change_text(const Comparison& comparison, std::string_view what);
 
 /// Whether the interval leaves no change at all out.
@@ -60,7 +60,10 @@ Judgement judged(const Comparison& comparison, const Limit& limit);
 /// interval; else within: as good or better, as far as can be told.
 Judgement judged(const Comparison& comparison);
 
-/// energy_joules, wall_seconds, device_hours, joules_per_sample, error.
+/// The quantity of the verdict on two trainings. It needs their runs, and not only their points.
+inline constexpr std::string_view equal_work = "joules_for_equal_work";
+
+/// The quantities of points: energy_joules, wall_seconds, device_hours, joules_per_sample, error.
 const std::vector<std::string_view>& compared_quantities();
 
 }  // namespace parajoule::report

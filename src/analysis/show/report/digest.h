@@ -13,6 +13,11 @@
 
 namespace parajoule::report {
 
+/// The money and the grams of CO2 for a kWh of a job's devices, with the PUE.
+struct Rates {
+  std::optional<double> price = {}, carbon = {};
+};
+
 struct RunDigest {
   RunName run;
   std::optional<energy::Label> label = {};
@@ -20,11 +25,13 @@ struct RunDigest {
   double uncertainty = 0;                           ///< relative to the energy
   std::optional<run::Attribution> activities = {};  ///< none without training
   bool has_phases = false, is_pipeline = false;
-  double steps = 0, samples = 0, tokens = 0;     ///< 0 if unknown
+  double steps = 0, samples = 0;  ///< 0 if unknown
+  std::optional<run::Work> work = {};
   run::Cost in_steps = {};                       ///< `Training::step` times `steps`
   std::vector<run::Finding> findings = {};       ///< as in the terminal
   std::vector<run::Finding> candidates = {};     ///< These include the small ones.
   std::vector<summary::Converted> amounts = {};  ///< cost and CO2
+  Rates rates = {};                              ///< the latest
   std::string incomplete = {};  ///< such as "interrupted" or "running"; empty for a whole run
 
   std::string configuration = {};               ///< Its repeats have the same.

@@ -10,6 +10,7 @@
 
 #include "analysis/show/report/derived.h"
 #include "analysis/show/report/maps.h"
+#include "analysis/show/report/work_verdict.h"
 
 namespace parajoule::report {
 
@@ -136,6 +137,7 @@ struct Page {
   std::vector<Section> sections = {};
   int refresh_seconds = 0;  ///< after which a browser loads it again; 0: never
   std::optional<Overview> overview = {};
+  std::optional<WorkVerdict> verdict = {};  ///< if the answer is one
 };
 
 /// One page for a person, in units that fit its numbers, and for programs, in units that never
@@ -149,7 +151,8 @@ struct Pages {
 /// anything are left out, and what all rows have in common is said once.
 void tidy(Table& table);
 
-/// Puts a question mark for each interval that reaches below zero, in a table of positive numbers.
+/// Marks a number as rough in place of an interval that reaches below zero, in a table of positive
+/// numbers.
 void mark_vague_intervals(Table& table);
 
 /// Leaves out the columns, and the rows, in which there is nothing but zeros, and names them below.

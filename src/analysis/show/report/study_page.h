@@ -32,6 +32,10 @@ struct Relation {
 };
 Relation relation_of(const std::vector<Point>& points);
 
+/// Whether both may be versions of one job, whose energies cover the same parts. Runs that end at a
+/// target are not: they are compared by their cost to reach it.
+bool may_be_versions(const Point& a, const Point& b);
+
 /// The names of the series without what they all begin with: `x` of `resnet, method x` beside
 /// `resnet, method y`.
 std::vector<std::string> short_names(const std::vector<Series>& all);
@@ -72,7 +76,8 @@ struct Request {
   std::vector<Published> published = {};
   std::map<std::string, int> unfinished = {};  ///< trainings that are left out, by method
   Assumptions assumed = {};
-  Target target = {};       ///< overrides that of the runs
+  Target target = {};  ///< overrides that of the runs
+  std::optional<run::JobLength> job_length = {};
   bool population = false;  ///< show deviations as the population's, under that name
 
   // What follows from these: `study_pages` fills it.
