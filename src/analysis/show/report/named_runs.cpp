@@ -7,6 +7,7 @@
 #include "analysis/show/report/run_point.h"
 #include "base/error.h"
 #include "metering/store/folder.h"
+#include "metering/store/provenance.h"
 
 namespace parajoule::report {
 namespace {
@@ -18,8 +19,8 @@ std::string setting_or_nothing(const run::RunFacts& run, std::string_view key) {
 
 /// A commit names the code wherever it is checked out. Without one, only the folder tells.
 auto code_of(const run::RunFacts& run) {
-  const std::string commit = setting_or_nothing(run, "git_commit");
-  return std::pair(commit, commit.empty() ? setting_or_nothing(run, "folder") : "");
+  const std::string commit = setting_or_nothing(run, store::git_commit_key);
+  return std::pair(commit, commit.empty() ? setting_or_nothing(run, store::folder_key) : "");
 }
 
 auto command_of(const run::RunFacts& run) {

@@ -33,7 +33,7 @@ Row row_of(const run::RunSum& run) {
           terminal::spoken_utc(run.started_utc).substr(0, 16),
           run.name,
           run.state(),
-          std::to_string(run.epochs),
+          run.epochs > 0 ? std::to_string(run.epochs) : "-",
           run.top1_error ? fmt::format("{:.2f} %", 100 * *run.top1_error) : "-",
           terminal::clock(run.wall),
           energy_cell(run, energy::Label::measured),
@@ -59,7 +59,12 @@ std::vector<ListColumn> columns_with(const std::vector<ListColumn>& energies) {
   return columns;
 }
 
-terminal::Table list_table(const std::vector<Row>& rows, const std::vector<ListColumn>& columns) {
+/// Only the trainer's runs have epochs and errors, so most lists need no columns for them.
+terminal::Table list_table(const std::vector<Row>& rows, std::vector<ListColumn> columns) {
+  std::erase_if(columns, [&](const ListColumn& column) {
+    return (column.cell == &Row::epochs || column.cell == &Row::error) &&
+           std::ranges::count(rows, "-", column.cell) == std::ssize(rows);
+  });
   std::vector<terminal::Table::Column> headings;
   for (const ListColumn& column : columns) headings.push_back(column.column);
   terminal::Table table(headings);
@@ -76,7 +81,7 @@ std::string narrow_text(const std::vector<Row>& rows, std::vector<ListColumn> co
                         terminal::Look look, std::size_t width) {
   std::erase_if(columns, [](const ListColumn& column) { return column.is_wide; });
   std::ranges::find(columns, &Row::name, &ListColumn::cell)->column.most = narrow_name_columns;
-  return list_table(rows, columns).fitting(look, width, least_columns);
+  return list_table(rows, std::move(columns)).fitting(look, width, least_columns);
 }
 
 }  // namespace
