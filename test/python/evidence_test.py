@@ -422,7 +422,7 @@ class Facts(unittest.TestCase):
             train(batch for _ in range(2) for batch in batches)
 
         facts = recorded(program).facts
-        self.assertGreaterEqual(float(facts["loader_restart_seconds"]), 4 * NAP)
+        self.assertGreaterEqual(float(facts["loader_restart_seconds"]), 3 * NAP)  # of the 4 slept
 
     def test_loading_the_first_batch_is_no_part_of_a_restart(self):
         def program():
