@@ -113,8 +113,12 @@ std::string list_text(const run::Selection& selection, terminal::Look look, std:
     wide = wide && (columns >= most_columns || table.across() <= columns);
     text += wide ? table.text(look) : narrow_text(rows, shown, look, columns);
   }
-  say(wide ? "error: top-1 error after the last epoch; energies in Wh"
-           : "energies in Wh; a wider terminal shows more columns");
+  const bool has_errors = std::ranges::any_of(
+      selection.runs, [](const run::RunSum& run) { return run.top1_error.has_value(); });
+  if (wide)
+    say(has_errors ? "error: top-1 error after the last epoch; energies in Wh" : "energies in Wh");
+  else
+    say("energies in Wh; a wider terminal shows more columns");
   std::ranges::for_each(lacking, say);
   return text + (unreadable.empty() ? "" : "\n" + unreadable);
 }
