@@ -354,6 +354,8 @@ class Threads(unittest.TestCase):
 class Forks(unittest.TestCase):
     def test_a_child_that_is_forked_during_a_sample_collects_its_garbage(self):
         def fork():
+            if threading.get_ident() != threading.main_thread().ident:  # the observer's own samples
+                return {}
             child = os.fork()
             if child == 0:
                 os._exit(gc.isenabled())
