@@ -91,7 +91,7 @@ TEST_F(Totals, FiltersChooseExactlyTheirRuns) {
          .settings = {{"user", "annabel"}, {"folder", "/home/annabel/speech"}}});
   write({.name = "third",
          .start = "2026-01-06T00:00:00.000Z",
-         .settings = {{"folder", "/work/speech"}, {"slurm_account", "physics"}}});
+         .settings = {{"folder", "/data/speech"}, {"slurm_account", "physics"}}});
   const double monday = store::seconds_of_utc("2026-01-05T00:00:00.000Z");
   EXPECT_THAT(names({.since = monday}), ElementsAre("third", "改进"));
   EXPECT_THAT(names({.since = monday, .until = monday + 86400}), ElementsAre("改进"));
