@@ -12,7 +12,7 @@ import sys
 import termios
 import time
 
-from bench import LISTENER, wait_for
+from bench import LISTENER, Record, wait_for
 
 
 class Job:
@@ -118,6 +118,7 @@ def interrupted(bench):
     job.press(b"\x03")
     assert b"modelled" in job.everything()
     wait_for("the end", lambda: shell_of(bench) == [f"ended {-signal.SIGINT}"])
+    assert Record(bench.records()[0]).settings["interrupted"] == b"true"
 
 
 def stopped(bench):

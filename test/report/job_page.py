@@ -136,7 +136,8 @@ def interrupted(bench: Bench) -> None:
     assert table(sections["runs"], "runs") == clean
     assert [(row["state"], row["steps"]) for row in table(sections["runs"], "incomplete")] == [("interrupted", 6)]
     assert bench.report(cut)[0]["title"].endswith("job (interrupted)") and "could not be used" not in bench.output
-    assert bench.run("runs", "compare", whole[0], cut)[0] == 2
+    killed = job(bench, "killed", "UPDATE run SET state = 'failed'", steps=3)
+    assert bench.run("runs", "compare", whole[0], killed)[0] == 2
     job(bench, "trial", "UPDATE run SET state = 'stopped'", steps=3, backward=2)
     assert re.match(r"trial \(interrupted\) took \d+ % more energy than job",
                     bench.report(*whole, "trial")[0]["answer"][0])

@@ -133,6 +133,24 @@ def name_means_repeats(bench: Bench) -> None:
     assert table(bench.report("after")[1]["runs"], "runs")[0]["repeats"] == 1
 
 
+def stopped_samples(bench: Bench) -> None:
+    """torchrun exits with 1 after Ctrl-C, and `timeout` with 124."""
+    ended = "UPDATE setting SET value = '{}' WHERE key = 'status';".format
+    program(bench, "before", padding=0.75, number=0)
+    program(bench, "before", padding=0.75, number=1, change=ended(1))
+    for seed, steps in enumerate((6, 14, 10)):
+        program(bench, "before", padding=0.5, steps=steps, seed=seed, number=10 + seed, change=ended(1),
+                settings={"interrupted": "true"})
+        program(bench, "after", steps=2 * steps, seed=seed, number=20 + seed, change=ended(124))
+    verdict = bench.report("before", "after")[0]["verdict"]
+    assert (verdict["result"], verdict["first"]["runs"], verdict["second"]["runs"]) == ("less", 3, 3)
+    assert abs(verdict["energy"]["change_percent"] + 50) < 1, verdict
+    told = compared(bench, "before", "after")
+    assert told["status"] == 0 and told["verdict"]["energy"] == verdict["energy"]
+    assert compared(bench, "after", "before", "--fail-if", "joules_for_equal_work>+3%")["status"] == 1
+    assert compared(bench, "before", "after", "--fail-if", "energy_joules>+3%")["status"] == 7
+
+
 def whole_job(bench: Bench) -> None:
     rates = {"price_per_kilowatt_hour": 0.2, "carbon_grams_per_kilowatt_hour": 400, "pue": 1.5}
     write_side(bench, "before", 2, padding=0.5, evaluation=5, scatter=0, settings=rates)
@@ -167,7 +185,8 @@ def whole_job(bench: Bench) -> None:
             assert status == 2 and message in errors, (command, length, errors)
 
 
-CASES = {function.__name__: function for function in (one_verdict, guard, name_means_repeats, whole_job)}
+CASES = {function.__name__: function for function in (
+    one_verdict, guard, name_means_repeats, stopped_samples, whole_job)}
 
 
 if __name__ == "__main__":

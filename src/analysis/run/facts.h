@@ -82,7 +82,8 @@ struct RunFacts {
   std::filesystem::path file;
   store::Run header;
   store::Standing standing;
-  base::Seconds age{0};  ///< since the record was written; only if it may be running
+  base::Seconds age{0};      ///< since the record was written; only if it may be running
+  bool was_stopped = false;  ///< It did not finish because it was told to end, as by Ctrl-C.
   Configuration configuration = {};
   Sweep sweep = {};
   std::optional<Simulation> simulation = {};  ///< none for a real run

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <csignal>
 #include <sstream>
 
 #include <fmt/format.h>
@@ -102,6 +103,16 @@ Import import_in(const store::Reader& record) {
   return imported;
 }
 
+/// A launcher such as torchrun answers a signal with the status of any failure.
+bool was_stopped(const store::Reader& record, store::Standing standing) {
+  constexpr int of_timeout = 124, of_signal = 128;
+  const double status = number_setting(record, "status").value_or(0);
+  return standing == store::Standing::stopped ||
+         (standing == store::Standing::failed &&
+          (record.setting("interrupted") || status == of_timeout || status == of_signal + SIGINT ||
+           status == of_signal + SIGTERM));
+}
+
 }  // namespace
 
 std::optional<double> number_setting(const store::Reader& record, std::string_view key) {
@@ -122,6 +133,7 @@ RunFacts load_facts(const store::Reader& record) {
                  .sweep = sweep_in(record),
                  .simulation = simulation_in(record),
                  .settings = record.rows<store::Setting>()};
+  facts.was_stopped = was_stopped(record, facts.standing);
   if (store::may_be_running(facts.standing)) facts.age = record.contents().age();
   if (const auto moment = record.setting(measure::continued_at_key))
     facts.configuration.overlap = {*moment, record.last_seconds()};

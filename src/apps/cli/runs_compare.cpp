@@ -48,6 +48,8 @@ struct CompareArguments {
 struct ComparedSide {
   std::vector<Point> points;
   std::vector<report::RunDigest> digests;
+
+  bool is_whole() const { return std::ranges::none_of(points, &Point::is_incomplete); }
 };
 
 /// Adds the side's simulated runs to `simulated`.
@@ -58,6 +60,7 @@ ComparedSide side_of(const std::string& records, const std::string& side,
     report::add_path(side, input);
   else
     report::add_named_runs(named_record(records, side), side, input);
+  report::add_samples(input);
   report::complete(input);
   std::vector<std::string> lines = report::told(input.left_out);
   lines.insert(lines.end(), input.missing.begin(), input.missing.end());
@@ -214,8 +217,11 @@ int compare(const CompareArguments& arguments) {
   if (!simulated.empty()) basis = report::basis_text(simulated);
   if ((first.points.front().label == "simulated") != (second.points.front().label == "simulated"))
     basis = "Only one side is simulated, and simulated runs are not compared with real ones.";
+  const bool are_whole = first.is_whole() && second.is_whole();
+  if (!are_whole) basis = "Interrupted runs are compared only by the cost of their work.";
   for (const std::string_view name : report::compared_quantities())
-    all.push_back(report::compared(first.points, second.points, name));
+    all.push_back(are_whole ? report::compared(first.points, second.points, name)
+                            : Comparison{std::string(name)});
   if (verdict) all.push_back(report::comparison_of(verdict->found));
   for (std::size_t i = 0; i < asked.size(); ++i) {
     const auto known = std::ranges::find(all, asked[i].quantity, &Comparison::quantity);

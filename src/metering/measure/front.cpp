@@ -65,7 +65,7 @@ class Front {
       return status;  // Only a message is lost.
     }
     // A shell ends its loop or script after Ctrl-C only if its command has died of that signal.
-    if (is_interrupted_ && state_.ended.signal == SIGINT) Signals::let_through(SIGINT);
+    if (state_.is_interrupted && state_.ended.signal == SIGINT) Signals::let_through(SIGINT);
     return status;
   }
 
@@ -126,7 +126,7 @@ class Front {
     while (true) {
       while (const auto signal = signals_.next()) {
         if (signal->number == SIGTERM && !std::exchange(state_.told_to_end, true)) tell_state();
-        is_interrupted_ |= signal->number == SIGINT;
+        state_.is_interrupted |= signal->number == SIGINT;
         command.take(*signal);
         if (const auto ended = command.ended()) return (state_.ended = *ended).status;
       }
@@ -204,7 +204,7 @@ class Front {
   base::Variables variables_;
   Notice stage_{.seconds = stall_timeout, .text = {"metering"}};
   Seconds start_deadline_{0}, start_delay_{0};
-  bool has_limits_, may_start_ = false, is_interrupted_ = false;
+  bool has_limits_, may_start_ = false;
   std::optional<int> refusal_;
   std::string why_unmetered_, last_words_;
 };

@@ -28,6 +28,7 @@ struct CommandState {
   Ended ended = {};     ///< holds from `end` on
   int start_error = 0;  ///< the `errno` with which it did not start
   bool told_to_end = false;
+  bool is_interrupted = false;  ///< by Ctrl-C
   pid_t witness = -1;
 };
 

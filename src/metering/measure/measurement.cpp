@@ -136,6 +136,7 @@ class Run {
     };
     found("status", std::to_string(ended.status));
     if (ended.signal) found("signal", std::to_string(*ended.signal));
+    if (link_.command().told_to_end || link_.command().is_interrupted) found("interrupted", "true");
     found("command.0.cpu_seconds", fmt::format("{}", ended.cpu.count()));
     if (!left.empty()) meter.note(store::Severity::warning, told(left));
     if (const auto doubt = guard_.doubt()) meter.add(store::cap_lost_note(*doubt));

@@ -33,6 +33,7 @@ struct RunDigest {
   std::vector<summary::Converted> amounts = {};  ///< cost and CO2
   Rates rates = {};                              ///< the latest
   std::string incomplete = {};  ///< such as "interrupted" or "running"; empty for a whole run
+  bool was_stopped = false;     ///< An incomplete run was told to end, and has not failed.
 
   std::string configuration = {};               ///< Its repeats have the same.
   bool first = true;                            ///< of its configuration

@@ -54,10 +54,14 @@ void add_earlier_repeats(const run::RunFacts& last, ReportInput& input) {
   const std::vector<run::RunFacts> runs = namesakes_of(last, input);
   std::set<std::optional<std::string>> continued = {last.configuration.continues};
   for (const run::RunFacts& run : runs) continued.insert(run.configuration.continues);
+  const char* other_ending =
+      last.was_stopped
+          ? "left out, because the last run of this name was interrupted, and it was not"
+          : "left out, because it has not finished";
   for (const run::RunFacts& run : runs) {
     if (continued.contains(run.header.id)) continue;  // It counts in its job's last record.
-    if (run.standing != store::Standing::done)
-      input.left_out["left out, because it has not finished"].push_back(record_name(run));
+    if (last.was_stopped ? !run.was_stopped : run.standing != store::Standing::done)
+      input.left_out[other_ending].push_back(record_name(run));
     else if (command_of(run) != command_of(last) || code_of(run) != code_of(last))
       input.left_out["left out, because the last run of this name has another command or code"]
           .push_back(record_name(run));
@@ -77,7 +81,7 @@ void add_named_runs(const std::filesystem::path& latest, const std::string& word
     if (error.fault == base::Fault::bug) throw;  // Otherwise `add_path` lists the cause.
   }
   if (last && last->header.name == word && word != "last" &&
-      last->standing == store::Standing::done)
+      (last->standing == store::Standing::done || last->was_stopped))
     add_earlier_repeats(*last, input);
   add_path(latest, input);
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstring>
+#include <functional>
 #include <map>
 #include <span>
 #include <string_view>
@@ -39,7 +40,7 @@ std::vector<std::string> series_names(const run::RunFacts& record) {
 
 /// A record that cannot be read is listed, and the report goes on.
 void try_record(const fs::path& file, ReportInput& input,
-                void (*add)(const fs::path&, ReportInput&)) {
+                const std::function<void(const fs::path&, ReportInput&)>& add) {
   try {
     add(file, input);
   } catch (const base::Error& error) {
@@ -400,7 +401,8 @@ void keep_first_run(ReportedRun& run, ReportInput& input) {
   run.digest.detail = std::make_shared<const run::Run>(std::move(loaded));
 }
 
-void keep_run(ReportedRun run, ReportInput& input) {
+/// The `mark` follows the name of an incomplete run, and keeps it apart from finished ones.
+void keep_run(ReportedRun run, ReportInput& input, const std::string& mark = "") {
   const run::Run& loaded = run.last;
   const std::string who = record_name(loaded);
   const std::vector<std::string> series = series_names(loaded);
@@ -417,10 +419,6 @@ void keep_run(ReportedRun run, ReportInput& input) {
   }
   RunDigest& digest = run.digest;
   const bool is_incomplete = !digest.incomplete.empty();
-  const std::string mark = is_incomplete
-                               ? fmt::format(" ({}{})", digest.incomplete,
-                                             input.incomplete.size() > 1 ? " " + digest.run.id : "")
-                               : "";
   digest.configuration = keep_configuration(loaded, run.point, input) + mark;
   digest.first = input.configurations.insert(digest.configuration).second;
   if (digest.first) keep_first_run(run, input);
@@ -439,15 +437,67 @@ std::string why_incomplete(const run::Run& run) {
   if (run.standing == store::Standing::done) return "resumed";
   if (run.simulation && run.has_diverged) return "diverged";
   if (store::may_be_running(run.standing)) return std::string(store::word_for(run.standing));
-  return run.standing == store::Standing::failed && !run.command.signal ? "failed" : "interrupted";
+  return run.standing == store::Standing::failed && !run.command.signal && !run.was_stopped
+             ? "failed"
+             : "interrupted";
 }
 
-/// Whether the only incomplete run is a training beside one configuration of another name.
-bool has_second_version(const ReportInput& input) {
-  return input.incomplete.size() == 1 && input.incomplete.front().steps > 0 &&
-         input.configurations.size() == 1 && std::ranges::all_of(input.rows, &Point::has_steps) &&
-         !input.digests.empty() &&
-         input.digests.front().run.name != input.incomplete.front().run.name;
+/// A long training is sampled by stopping it.
+bool is_sample(const RunDigest& run) { return run.was_stopped && run.steps > 0; }
+
+/// Whether there are two versions of a training, of which one or both have not finished. Each of
+/// these has a name of its own, and is one run or repeated samples.
+bool has_incomplete_version(const ReportInput& input) {
+  std::map<std::string, int> runs_by_name;
+  for (const RunDigest& run : input.incomplete) ++runs_by_name[run.run.name];
+  const auto is_of_a_version = [&](const RunDigest& run) {
+    return run.steps > 0 && (is_sample(run) || runs_by_name[run.run.name] == 1);
+  };
+  return runs_by_name.size() + input.configurations.size() == 2 &&
+         std::ranges::all_of(input.incomplete, is_of_a_version) &&
+         std::ranges::all_of(input.rows, &Point::has_steps) &&
+         (input.rows.empty() ||
+          (!input.digests.empty() && !runs_by_name.contains(input.digests.front().run.name)));
+}
+
+void read_incomplete_runs(ReportInput& input) {
+  // The last record of a job comes first, so that its earlier ones are loaded only once.
+  std::vector<fs::path> files = by_start(input.incomplete_records);
+  std::ranges::reverse(files);
+  const auto simulated_before = std::ssize(input.simulated);
+  for (const fs::path& file : files)
+    try_record(file, input, [](const fs::path& path, ReportInput& into) {
+      const run::RunFacts facts = run::load_facts(path);
+      if (!facts.simulation && into.generations.contains(record_name(facts))) return;
+      ReportedRun run = reported_run(path);
+      if (run.last.simulation && series_names(run.last).empty()) return;
+      if (run.last.simulation)
+        into.simulated.push_back(simulated_run(run.last, settings_of(run.last)));
+      if (into.generations.contains(record_name(run.last))) return;
+      forget_earlier_records(run.last.job, into);
+      run.digest.incomplete = why_incomplete(run.last);
+      run.digest.was_stopped = run.last.was_stopped;
+      into.incomplete.push_back(std::move(run.digest));
+    });
+  std::reverse(input.simulated.begin() + simulated_before, input.simulated.end());
+  std::ranges::reverse(input.incomplete);
+}
+
+/// Unless runs of one name `are_repeats`, their ids keep them apart.
+void give_rows_to_incomplete_runs(ReportInput& input, bool are_repeats) {
+  for (const RunDigest& digest : input.incomplete)
+    try_record(input.incomplete_records.at(digest.run.id), input,
+               [&](const fs::path& path, ReportInput& into) {
+                 ReportedRun run = reported_run(path);
+                 if (series_names(run.last).empty()) return;
+                 const std::string who = record_name(run.last);
+                 run.digest.incomplete = digest.incomplete;
+                 keep_run(std::move(run), into,
+                          fmt::format(" ({}{})", digest.incomplete,
+                                      are_repeats ? "" : " " + digest.run.id));
+                 forget(who, into.left_out);
+                 into.unfinished.erase(who);
+               });
 }
 
 }  // namespace
@@ -488,36 +538,17 @@ void add_record(const fs::path& file, ReportInput& input) {
 }
 
 void add_incomplete_runs(ReportInput& input) {
-  // The last record of a job comes first, so that its earlier ones are loaded only once.
-  std::vector<fs::path> files = by_start(input.incomplete_records);
-  std::ranges::reverse(files);
-  const auto simulated_before = std::ssize(input.simulated);
-  for (const fs::path& file : files)
-    try_record(file, input, [](const fs::path& path, ReportInput& into) {
-      const run::RunFacts facts = run::load_facts(path);
-      if (!facts.simulation && into.generations.contains(record_name(facts))) return;
-      ReportedRun run = reported_run(path);
-      if (run.last.simulation && series_names(run.last).empty()) return;
-      if (run.last.simulation)
-        into.simulated.push_back(simulated_run(run.last, settings_of(run.last)));
-      if (into.generations.contains(record_name(run.last))) return;
-      forget_earlier_records(run.last.job, into);
-      into.incomplete.emplace_back(std::move(run.digest)).incomplete = why_incomplete(run.last);
-    });
-  std::reverse(input.simulated.begin() + simulated_before, input.simulated.end());
-  std::ranges::reverse(input.incomplete);
-  if (!input.rows.empty() && !has_second_version(input)) return;
-  for (const RunDigest& digest : input.incomplete)
-    try_record(input.incomplete_records.at(digest.run.id), input,
-               [](const fs::path& path, ReportInput& into) {
-                 ReportedRun run = reported_run(path);
-                 if (series_names(run.last).empty()) return;
-                 const std::string who = record_name(run.last);
-                 run.digest.incomplete = why_incomplete(run.last);
-                 keep_run(std::move(run), into);
-                 forget(who, into.left_out);
-                 into.unfinished.erase(who);
-               });
+  read_incomplete_runs(input);
+  const bool are_versions = has_incomplete_version(input);
+  if (input.rows.empty() || are_versions)
+    give_rows_to_incomplete_runs(input, are_versions || input.incomplete.size() == 1);
+}
+
+void add_samples(ReportInput& input) {
+  if (!input.rows.empty()) return;
+  read_incomplete_runs(input);
+  std::erase_if(input.incomplete, std::not_fn(is_sample));
+  give_rows_to_incomplete_runs(input, true);
 }
 
 void add_path(const fs::path& path, ReportInput& input) {

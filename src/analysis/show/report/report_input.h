@@ -78,9 +78,13 @@ void add_record(const std::filesystem::path& file, ReportInput& input);
 void add_path(const std::filesystem::path& path, ReportInput& input);
 
 /// Reads the runs that were left out as interrupted, failed or resumed, once all paths are added.
-/// They never count as repeats. They get rows of their own if no other run has one, or if one of
-/// them is the second version of a job.
+/// They get rows of their own if no other run has one, or if they are one of two versions of a
+/// training. Only in such a version do they count as repeats of each other.
 void add_incomplete_runs(ReportInput& input);
+
+/// The same for one side of a comparison: if no run has finished, the trainings that were stopped
+/// get rows, as repeats.
+void add_samples(ReportInput& input);
 
 /// Once all runs are there. Rehearsals are left out if anything else is there. Keeps the rows of
 /// one label where runs have several: what is measured before what is modelled before what is

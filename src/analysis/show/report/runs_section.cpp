@@ -256,7 +256,7 @@ Table incomplete_table(const Request& request) {
                           {"time, " + units.time.name, "wall_minutes"},
                           {"steps", "steps"},
                           {"J per sample in the steps", "joules_per_sample_in_steps"}},
-              .notes = {"They count in no mean."},
+              .notes = {"They count in no mean with finished runs."},
               .aside = std::ranges::any_of(request.points, &Point::is_incomplete) &&
                        !request.versions.empty()};
   const auto known = [](double value) { return value > 0 ? cell_of(value) : Cell{"-"}; };
