@@ -174,7 +174,11 @@ std::string saving_text(const Run& run, const Finding& finding) {
       (is_program ? run.training->whole.sum(is_in_loop) : run.cost()).energy(*label);
   const std::string_view whole = is_program ? "loop" : "run";
   if (saving.value <= 0 || (is_program && finding.is_fact())) return {};
-  std::string text = fmt::format("up to {} {}", unit_of(run).text(saving), energy::name_of(*label));
+  // A saving is an estimate, which even exact meters do not give a third digit.
+  const terminal::EnergyUnit unit = unit_of(run);
+  std::string text = fmt::format(
+      "up to {} {} {}", terminal::to_digits(terminal::to_two_digits(saving.value / unit.joules), 2),
+      unit.name, energy::name_of(*label));
   if (finding.is_of_job)
     return fmt::format("{}, {:.2g} % of the job's energy", text,
                        std::min(99.0, 100 * (saving / run.job.sum(&Attempt::cost).energy(*label))));

@@ -34,7 +34,7 @@ std::string_view work_coverage_text(WorkUnit unit);
 /// The same as a sentence, around an `amount` such as "2.60 mJ".
 std::string unit_cost_sentence(WorkUnit unit, const std::string& amount);
 
-/// "up to 262.7 J modelled, 27 % of the run's energy"; empty if that is unknown.
+/// "up to 260 J modelled, 27 % of the run's energy"; empty if that is unknown.
 std::string saving_text(const Run& run, const Finding& finding);
 
 /// Each text is empty if there is nothing to say.

@@ -33,10 +33,7 @@ std::string sum_cost_text(const run::EnergySum& sum) {
 
 std::string sum_carbon_text(const run::EnergySum& sum) {
   if (!sum.carbon.value) return "-";
-  const double grams = *sum.carbon.value;
-  return with_partial_sign(sum.is_partial_in(sum.carbon),
-                           grams < 1000 ? terminal::three_digits(grams) + " g"
-                                        : terminal::three_digits(grams / 1000) + " kg");
+  return with_partial_sign(sum.is_partial_in(sum.carbon), terminal::mass_text(*sum.carbon.value));
 }
 
 std::string sum_waste_text(const run::EnergySum& sum, const terminal::EnergyUnit& unit) {
