@@ -121,6 +121,7 @@ std::optional<Work> Job::work() const {
     const double padding = attempt.padding.value_or(longest.padding.value_or(0));
     if (places > 0) work.tokens += double(attempt.tokens) * (1 - padding);
     work.recurring.activities += attempt.recurring.activities;
+    work.recurring.other_compilation += attempt.recurring.other_compilation;
     work.once += (attempt.cost + attempt.recurring.activities.total() * -1) * (1 / trained);
   }
   if (work.tokens > 0 && longest.padding) work.padding = 1 - work.tokens / places;

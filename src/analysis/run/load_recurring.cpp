@@ -24,7 +24,8 @@ struct InnerPauses {
   double count = 0;
   double first = 0, last = 0;  ///< the steps before them
   double steps = 0;            ///< of the rank
-  double share = 0;            ///< of the time of all its pauses of this kind
+  double settled = 1;          ///< the share of their time that is no warm-up
+  double share = 0;            ///< that settled time in the time of all its pauses of this kind
   std::vector<double> seconds = {};
 
   /// Returns the steps from one pause to the next, or 0 if they do not recur. Irregular pauses get
@@ -37,6 +38,15 @@ struct InnerPauses {
     return count > 1 ? steps / count : 0;
   }
 };
+
+/// The first pause may also start a loader's workers or tune kernels. Returns what it takes beyond
+/// the longest later one, unless that may be chance.
+double warm_up_of_pauses(std::span<const double> seconds) {
+  constexpr double notably_longer = 1.25;
+  if (seconds.size() < 2) return 0;
+  const double longest = std::ranges::max(seconds.subspan(1));
+  return seconds.front() > notably_longer * longest ? seconds.front() - longest : 0;
+}
 
 InnerPauses inner_pauses(const ProcessSums& sums, Activity activity) {
   const bool evaluates = activity == Activity::evaluation;
@@ -58,7 +68,11 @@ InnerPauses inner_pauses(const ProcessSums& sums, Activity activity) {
     }
     pauses.steps += length;
   }
-  pauses.share = all > 0 ? inner / all : 0;
+  if (const double warm_up = warm_up_of_pauses(pauses.seconds); warm_up > 0) {
+    pauses.seconds.front() -= warm_up;
+    pauses.settled = 1 - warm_up / inner;
+  }
+  pauses.share = all > 0 ? pauses.settled * inner / all : 0;
   return pauses;
 }
 
@@ -91,7 +105,8 @@ Seconds add_recurring_pauses(const RecordRows& rows, const Training& training, s
   const double factor = most.steps / period / most.count;
   for (std::size_t i = 0; i < ranks.size(); ++i) {
     const Rank& rank = training.ranks[i];
-    const double waits = std::max(most.share, inner_share_of_waiting(rows.of(rank).sums, rank));
+    const double waits =
+        std::max(most.share, most.settled * inner_share_of_waiting(rows.of(rank).sums, rank));
     costs.activities[activity] += rank.whole[activity] * (ranks[i].share * factor);
     costs.activities[waiting] += rank.whole[waiting] * (waits * factor);
   }
@@ -200,6 +215,9 @@ RecurringCosts load_recurring_costs(const RecordRows& rows, const Run& run,
       *error = std::hypot(*error * in_steps.count(), pause_error) / all.count();
   for (const ActivityNames& names : activities)
     costs.activities[names.activity].time /= double(training.ranks.size());
+  costs.other_compilation = training.whole[Activity::compilation];
+  costs.other_compilation.time /= double(training.ranks.size());
+  costs.other_compilation += costs.activities[Activity::compilation] * -1;
   if (attempt.cost.time > Seconds(0))
     costs.activities[Activity::other_nodes] =
         training.whole[Activity::other_nodes] * (costs.activities.total().time / attempt.cost.time);

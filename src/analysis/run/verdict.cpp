@@ -49,6 +49,23 @@ void set_unseen_pauses_apart(std::size_t kind, std::span<const Work> all, Versio
   verdict.unseen.insert(verdict.unseen.end(), unseen.begin(), unseen.end());
 }
 
+/// One costlier compilation may replace the recompilations, and neither grows with a run's length.
+/// So if any run recompiles, the whole compilation of each is spread over the same work.
+void count_all_compilation(std::span<const Work> all, Versions& versions, WorkUnit unit) {
+  const auto recompiles = [](const Work& run) {
+    return run.recurring.activities[Activity::compilation].time > base::Seconds(0);
+  };
+  if (std::ranges::none_of(all, recompiles)) return;
+  const double work = mean_count(versions[0].runs, unit);
+  for (VersionRuns& version : versions)
+    for (Work& run : version.runs) {
+      const Cost other = std::exchange(run.recurring.other_compilation, {});
+      Cost& compilation = run.recurring.activities[Activity::compilation];
+      compilation = (compilation + other) * (run.count(unit) / work);
+      run.once += other * -1;
+    }
+}
+
 /// How a run's number and its error are found.
 struct Compared {
   std::function<double(const Work&)> amount;
@@ -184,6 +201,7 @@ std::optional<Verdict> verdict_on(VersionRuns first, VersionRuns second, energy:
   Verdict verdict{.label = label, .unit = common_unit(all), .has_bias = bias > 0};
   for (std::size_t kind = 0; kind < pause_kinds.size(); ++kind)
     set_unseen_pauses_apart(kind, all, versions, verdict);
+  if (!length) count_all_compilation(all, versions, verdict.unit);
   for (std::size_t i = 0; i < versions.size(); ++i) {
     const std::vector<Work>& runs = versions[i].runs;
     for (const Work& run : runs) {

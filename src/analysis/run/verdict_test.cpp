@@ -114,7 +114,7 @@ TEST(VerdictOnWork, TakesNoShortRunForASaving) {
   EXPECT_EQ(verdict.unseen[0].version, 1U);
 }
 
-TEST(VerdictOnWork, HasRecompilationsInASampleButOnlyOnceInTheWholeJob) {
+TEST(VerdictOnWork, HasAllCompilationOfARecompilingSampleButOnlyOnceInTheWholeJob) {
   const auto compiled = [](int compilations) {
     MadeUpProgram program{
         .facts = {{"compilations", fmt::to_string(compilations)},
@@ -126,11 +126,30 @@ TEST(VerdictOnWork, HasRecompilationsInASampleButOnlyOnceInTheWholeJob) {
   };
   const VersionRuns before = compiled(7), after = compiled(2);
   const Verdict verdict = verdict_on(before, after, measured).value();
-  EXPECT_NEAR(verdict.energy.percent, -50, 0.1);  // The steps take 30 s.
+  EXPECT_NEAR(verdict.energy.percent, 100 * (40.0 / 65 - 1), 0.1);  // The steps take 30 s.
+  VersionRuns longer = before;
+  Work& run = longer.runs.front();
+  const Cost compilation = std::exchange(run.recurring.activities[Activity::compilation], {});
+  run.recurring.activities += Attribution(run.recurring.activities);
+  run.recurring.activities[Activity::compilation] = compilation;
+  for (double* count : {&run.steps, &run.samples, &run.tokens}) *count *= 2;
+  EXPECT_NEAR(verdict_on(before, longer, measured).value().energy.percent, 0, 0.1);
   EXPECT_EQ(verdict.causes.at(0).key, "recompilation");
   const Change job =
       verdict_on(before, after, measured, JobLength{1e4, WorkUnit::step}).value().energy;
   EXPECT_NEAR(job.first - job.second, 5 * 5 * 100, 1);
+}
+
+TEST(VerdictOnWork, CountsTheWarmUpOfTheFirstEvaluationOnce) {
+  const auto evaluated = [](double first_seconds) {
+    MadeUpProgram program;
+    for (const int step : {25, 50, 75})
+      program.before_steps[step] = {{"evaluation", step == 25 ? first_seconds : 2}};
+    const store::TemporaryFolder folder;
+    return VersionRuns{{load_run(program.write(folder.path())).job.work().value()}};
+  };
+  EXPECT_NEAR(verdict_on(evaluated(2), evaluated(9), measured).value().energy.percent, 0, 0.1);
+  EXPECT_GT(verdict_on(evaluated(2), evaluated(2.4), measured).value().energy.percent, 1);
 }
 
 TEST(VerdictOnWork, TakesNoPauseForScatter) {

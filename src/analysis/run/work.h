@@ -40,6 +40,8 @@ struct RecurringCosts {
   /// The steps from one pause to the next for each of `pause_kinds`; 0 if it did not recur.
   std::array<double, pause_kinds.size()> periods = {};
   std::optional<Scatter> scatter = {};  ///< none if the steps are too few
+  /// The compilation that `activities` lack, because it does not come again.
+  Cost other_compilation = {};
 };
 
 struct Work {
