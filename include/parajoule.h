@@ -35,7 +35,7 @@ extern "C" {
 #endif
 
 /* Version of this interface. Programs built with a lower version run with later libraries. */
-#define PARAJOULE_API_VERSION 2
+#define PARAJOULE_API_VERSION 3
 
 enum {
   PARAJOULE_OK = 0,
@@ -96,6 +96,13 @@ PARAJOULE_PUBLIC int parajoule_end(parajoule_region region);
  * cudaDeviceSynchronize. Begin and end call it in their thread before they read the clock. NULL:
  * none. It must not call this library. */
 PARAJOULE_PUBLIC int parajoule_synchronise_with(void (*synchronise)(void*), void* context);
+
+/* ---- scores ---- */
+
+/* Records how good the model is now, such as its "validation_loss". `name` is as for a region. If
+ * several ranks report a name, the lowest counts; a single process has the rank 0. Does nothing
+ * outside `parajoule measure`. */
+PARAJOULE_PUBLIC int parajoule_score(const char* name, double value, int rank);
 
 /* ---- energies ---- */
 

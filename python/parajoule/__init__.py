@@ -26,6 +26,7 @@ PARAJOULE_LIBRARY, next to this file, in the installation of the `parajoule` com
 system's loader finds it. Python 3.6 and later. Licence: Apache 2.0.
 """
 
+import contextlib
 import ctypes
 import functools
 import os
@@ -36,7 +37,7 @@ import weakref
 from collections import namedtuple
 from typing import Any
 
-__all__ = ["Error", "Region", "active", "metering", "region", "start", "stop",
+__all__ = ["Error", "Region", "active", "metering", "region", "score", "start", "stop",
            "synchronise_with", "version"]
 
 _NAME = "libparajoule_meter.so.1"
@@ -164,6 +165,7 @@ def _declared(library):
             ("begin_exact", region, [ctypes.c_char_p]),
             ("end", status, [region]),
             ("forget", status, [region]),
+            ("score", status, [ctypes.c_char_p, double, ctypes.c_int]),
             ("synchronise_with", status, [_Wait, pointer]),
             ("energy_of", status, [region, ctypes.POINTER(pointer)]),
             ("meter_open", status, [pointer, number, ctypes.POINTER(pointer)]),
@@ -265,7 +267,7 @@ def _checked(status):
 def _bytes(name):
     raw = name if isinstance(name, bytes) else str(name).encode("utf-8", "surrogateescape")
     if b"\0" in raw:
-        raise Error("the name of a region must not contain a zero byte: %r" % (name,))
+        raise Error("a name must not contain a zero byte: %r" % (name,))
     return raw
 
 
@@ -411,6 +413,43 @@ class Region:
 
 
 region = Region
+
+_RANK_VARIABLES = ("RANK", "OMPI_COMM_WORLD_RANK", "PMI_RANK", "SLURM_PROCID")
+_has_refused_score = False
+
+
+def score(**values: Any) -> None:
+    """Records how good the model is now, as in `score(validation_loss=0.31)`, so that versions of
+    a job are compared after equal work. It does nothing outside `parajoule measure`. If several
+    ranks report a name, the lowest counts.
+
+    Args:
+        values: Numbers, or tensors and arrays with one element. None is skipped. So is anything
+            else, with one line on standard error instead of an exception.
+    """
+    global _has_refused_score
+    if "PARAJOULE_REGIONS" not in os.environ:
+        return
+    for name, value in values.items():
+        try:
+            if value is not None:
+                number = float(value.item() if hasattr(value, "item") else value)
+                _checked(_library.parajoule_score(_bytes(name), number, _rank()))
+        # Other exceptions may be those of the program's signal handlers.
+        except (ArithmeticError, AttributeError, RuntimeError, TypeError, ValueError) as error:
+            line = "parajoule: the score %.80a is not recorded: %.200a\n" % (name, error)
+            if not _has_refused_score:
+                with contextlib.suppress(OSError):
+                    os.write(2, line.encode())
+            _has_refused_score = True
+
+
+def _rank() -> int:
+    distributed: Any = sys.modules.get("torch.distributed")
+    if getattr(distributed, "is_initialized", bool)():
+        return int(distributed.get_rank())
+    ranks = (os.environ.get(name, "") for name in _RANK_VARIABLES)
+    return next((int(rank) for rank in ranks if rank.isdecimal()), 0)
 
 
 def _number(value):

@@ -77,6 +77,18 @@ bool RegionLines::read_region(std::string_view kind, std::string_view line) {
   return true;
 }
 
+bool RegionLines::read_score(std::string_view line) {
+  const auto seconds = number<double>(word(line));
+  const auto rank = number<int>(word(line));
+  const std::string_view text = word(line);
+  double value = 0;
+  const auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), value);
+  if (failure != std::errc() || end != text.data() + text.size()) return false;
+  if (!seconds || !rank || *rank < 0 || line.empty()) return false;
+  told.scores.push_back({Seconds(*seconds), *rank, decoded(line), value});
+  return true;
+}
+
 bool RegionLines::read_steps(Sums sums, std::string_view counts) {
   constexpr std::int64_t most = std::int64_t(1) << 53;
   const std::string_view count = word(counts);
@@ -99,6 +111,7 @@ bool RegionLines::read_line(std::string_view line) {
   constexpr double most_steps_per_second = 1e5;
   const std::string_view kind = word(line);
   if (kind == "B" || kind == "E") return read_region(kind, line);
+  if (kind == "V") return read_score(line);
   if (kind == "U" || kind == "W") {
     add_text(kind == "U" ? told.doubts : told.warnings, line);
     return true;

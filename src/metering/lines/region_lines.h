@@ -5,6 +5,7 @@
 //
 //   B <id> <seconds> <name>     a region begins
 //   E <id> <seconds>            and ends
+//   V <seconds> <rank> <value> <name>    a score, such as the validation loss; also nan or inf
 //
 // with seconds of CLOCK_MONOTONIC, and in the name every byte that is not plain as %XX. `id` tells
 // regions of one process apart that are open at the same time. The last line may be torn.
@@ -38,6 +39,13 @@ namespace parajoule::lines {
 /// What a rank has seen of its model and its communication; docs/record.md lists the keys.
 using Facts = std::map<std::string, std::string, std::less<>>;
 
+struct ToldScore {
+  base::Seconds at;
+  int rank;
+  std::string name;
+  double value;
+};
+
 /// Regions of one file, in the order of their beginnings, with moments of CLOCK_MONOTONIC. `rank`
 /// is the number of the process. One that was not ended ends at `last`.
 struct ToldRegions {
@@ -57,6 +65,7 @@ struct ToldRegions {
   std::vector<std::int64_t> step_tokens = {};  ///< of each step; only `regions_in` gives them
   /// `phases` replace those from then on that the caller has taken before.
   std::optional<base::Seconds> replaced_since = {};
+  std::vector<ToldScore> scores = {};
 };
 /// Reads the lines of one file as they come.
 class RegionLines {
@@ -70,7 +79,7 @@ class RegionLines {
   /// Ends them there.
   void end(base::Seconds now);
 
-  /// The caller may take its phases and steps. Regions come when they have ended.
+  /// The caller may take its phases, steps and scores. Regions come when they have ended.
   ToldRegions told = {.phases = {}};
   bool keeps_step_tokens = false;
   base::Seconds run_time{60};  ///< No line of sums has more steps than fit into it.
@@ -83,6 +92,7 @@ class RegionLines {
 
   bool read_line(std::string_view line);
   bool read_region(std::string_view kind, std::string_view line);
+  bool read_score(std::string_view line);
   bool read_steps(Sums sums, std::string_view counts);
 
   std::map<std::string, store::Phase, std::less<>> open_;

@@ -20,10 +20,11 @@ part(measure
         rows.cpp series.cpp signals.cpp slurm_energy.cpp spans.cpp together.cpp
         sharing.cpp training.cpp witness.cpp hidden_torch.cpp python_hook.cpp
         follow.cpp front.cpp link.cpp metering_process.cpp outer_file.cpp progress.cpp relay.cpp
-        provenance_search.cpp
+        provenance_search.cpp scores.cpp
   USES base energy lines meter saver store tables
   TESTS gathering_test.cpp inherited_test.cpp job_test.cpp left_test.cpp
-        region_files_test.cpp rendezvous_test.cpp requeue_test.cpp roll_call_test.cpp sharing_test.cpp
+        region_files_test.cpp rendezvous_test.cpp requeue_test.cpp roll_call_test.cpp scores_test.cpp
+        sharing_test.cpp
   NO_THREADS inherited_test.cpp job_test.cpp left_test.cpp region_files_test.cpp sharing_test.cpp)
 target_include_directories(measure PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/python)
 fuzz(regions FILE ../testing/regions_fuzz.cpp USES measure)

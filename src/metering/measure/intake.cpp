@@ -254,6 +254,15 @@ void Intake::take_rows(File& file) {
   std::ranges::copy(std::exchange(told.steps, {}), std::back_inserter(rows_.steps));
 }
 
+void Intake::take_scores(File& file) {
+  for (lines::ToldScore& score : std::exchange(file.lines.told.scores, {})) {
+    score.at -= options_.origin;
+    if (!scores_.add(score, rows_.scores))
+      warn(fmt::format("scores have more than {} names, so further ones are left out",
+                       ScoreSelection::most_names));
+  }
+}
+
 /// Ranks compare their inputs in their first steps. Until then, steps keep their samples.
 void Intake::count_samples(bool is_final) {
   constexpr Seconds settling_time{10};
@@ -311,12 +320,15 @@ store::Record::Collected Intake::collect(Seconds now, bool is_last) {
     if (ends) read_unfinished_line(name, file);
     if (ends) file.lines.end(options_.origin + now);
     take_rows(file);
+    take_scores(file);
     if (ends) tell_end(name, file);
     any_trains |= !ends && file.lines.told.trains;
     next = ends ? files_.erase(next) : std::next(next);
   }
   count_samples(!any_trains);
-  if (!any_trains && !ranks_.empty()) {
+  const bool attempt_ends = !any_trains && !ranks_.empty();
+  if (attempt_ends || (is_last && !rows_.has_more)) scores_.end_attempt(rows_.scores);
+  if (attempt_ends) {
     ranks_.clear();
     doubts_.clear();
     settings_.clear();

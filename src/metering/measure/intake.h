@@ -10,6 +10,7 @@
 #include "base/descriptor.h"
 #include "metering/lines/region_lines.h"
 #include "metering/measure/outer_file.h"
+#include "metering/measure/scores.h"
 #include "metering/measure/training.h"
 #include "metering/store/record.h"
 
@@ -56,6 +57,7 @@ class Intake {
   void read_unfinished_line(const std::filesystem::path& name, File& file);
   void number_processes();
   void take_rows(File& file);
+  void take_scores(File& file);
   void describe_rank(File& file);
   void count_samples(bool is_final);
   void tell_end(const std::filesystem::path& name, const File& file);
@@ -77,6 +79,7 @@ class Intake {
   base::Seconds now_{0}, newest_rank_{0};
   std::map<std::string, std::string> settings_;  ///< as the record has them
   std::set<std::string> warnings_;
+  ScoreSelection scores_;
   store::Record::Collected rows_;
 };
 

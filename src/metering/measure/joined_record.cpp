@@ -157,6 +157,10 @@ struct Part {
     if (without_samples.contains(row.rank)) row.samples = 0;
     return true;
   }
+  bool convert(store::Epoch& row) const {
+    row.seconds += shift;
+    return true;
+  }
   bool convert(store::Note& row) const {
     row.seconds += shift;
     return true;
@@ -260,7 +264,9 @@ class JoinedRecord : public store::RecordContents {
   void add_chunks(std::int64_t size, store::Chunks<store::Step>& chunks) const override {
     add_converted(size, chunks);
   }
-  void add_chunks(std::int64_t, store::Chunks<store::Epoch>&) const override {}
+  void add_chunks(std::int64_t size, store::Chunks<store::Epoch>& chunks) const override {
+    add_converted(size, chunks);
+  }
   void add_chunks(std::int64_t size, store::Chunks<store::Note>& chunks) const override {
     add_converted(size, chunks);
     chunks.push_back({[this] { return warnings_; }});

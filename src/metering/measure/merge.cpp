@@ -62,6 +62,7 @@ void write_merged(const store::Reader& whole, const path& file) {
   const store::SummedRows summed{
       copy_table<store::Reading>(whole, database), copy_table<store::Phase>(whole, database),
       copy_table<store::Step>(whole, database), whole.contents().extent()};
+  copy_table<store::Epoch>(whole, database);
   copy_table<store::Note>(whole, database);
   if (whole.is_long())
     store::write_overview(database, store::encode_overview(whole.contents().overview(), summed));

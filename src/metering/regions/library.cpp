@@ -146,6 +146,13 @@ int parajoule_end(parajoule_region region) {
   return guarded([&] { regions::Program::here().end(region); });
 }
 
+int parajoule_score(const char* name, double value, int rank) {
+  return guarded([&] {
+    need(name, "the name of a score");
+    regions::Program::here().score(name, value, rank);
+  });
+}
+
 int parajoule_synchronise_with(void (*synchronise)(void*), void* context) {
   return guarded([&] {
     std::function<void()> wait;

@@ -106,6 +106,9 @@ TEST_F(Library, WrongCallsGiveAStatusAndALine) {
   EXPECT_THAT(parajoule_error(), HasSubstr("name of a region is NULL"));
   EXPECT_EQ(parajoule_begin(""), 0u);
   EXPECT_THAT(parajoule_error(), HasSubstr("needs a name"));
+  EXPECT_EQ(parajoule_score(nullptr, 1, 0), PARAJOULE_USAGE);
+  EXPECT_EQ(parajoule_score("loss", 1, -1), PARAJOULE_USAGE);
+  EXPECT_EQ(parajoule_score("loss", 1, 0), PARAJOULE_OK);
   EXPECT_EQ(parajoule_end(12345), PARAJOULE_USAGE);
   EXPECT_THAT(parajoule_error(), HasSubstr("this region is not open"));
   EXPECT_EQ(parajoule_energy_of(12345, nullptr), PARAJOULE_USAGE);

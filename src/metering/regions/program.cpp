@@ -21,10 +21,10 @@ namespace {
 
 constexpr std::size_t longest_name = 1000;
 
-void check(std::string_view name) {
-  if (name.empty()) throw Error(Fault::usage, "a region needs a name");
+void check(std::string_view name, std::string_view of) {
+  if (name.empty()) throw Error(Fault::usage, fmt::format("a {} needs a name", of));
   if (name.size() > longest_name)
-    throw Error(Fault::usage, fmt::format("the name of a region has {} bytes; at most {}",
+    throw Error(Fault::usage, fmt::format("the name of a {} has {} bytes; at most {}", of,
                                           name.size(), longest_name));
 }
 
@@ -114,7 +114,7 @@ bool Program::running() const {
 }
 
 std::uint64_t Program::begin(std::string_view name, bool exact) {
-  check(name);
+  check(name, "region");
   if (const auto wait = this->wait()) wait();
   std::unique_lock lock(mutex_);
   const bool tells = may_tell();
@@ -153,6 +153,13 @@ RegionEnergy Program::energy_of(std::uint64_t id) {
 
 void Program::forget(std::uint64_t id) {
   if (const auto metering = metering_of(id)) metering->forget(id);
+}
+
+void Program::score(std::string_view name, double value, int rank) {
+  check(name, "score");
+  if (rank < 0) throw Error(Fault::usage, fmt::format("the rank {} is negative", rank));
+  const std::lock_guard lock(mutex_);
+  if (may_tell()) file_->score(now(), name, value, rank);
 }
 
 void Program::synchronise_with(std::function<void()> wait) {

@@ -42,6 +42,7 @@ class Program {
   void end(std::uint64_t id);
   RegionEnergy energy_of(std::uint64_t id);
   void forget(std::uint64_t id);
+  void score(std::string_view name, double value, int rank);
   void synchronise_with(std::function<void()> wait);
 
  private:

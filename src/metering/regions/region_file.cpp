@@ -20,7 +20,8 @@ constexpr std::int64_t longest_end_line = 48;
 constexpr base::Seconds retry_after{0.1};
 constexpr std::string_view locked_line = "F locked 1\n";
 constexpr std::string_view dropped_line =
-    "W some regions are missing, because `measure` did not read them in time or their file system "
+    "W some regions or scores are missing, because `measure` did not read them in time or their "
+    "file system "
     "was full\n";
 
 bool plain(char c) {
@@ -90,19 +91,29 @@ std::optional<RegionFile> RegionFile::make(const std::filesystem::path& folder, 
 
 bool RegionFile::begin(std::uint64_t id, base::Seconds at, std::string_view name) {
   const std::string line = fmt::format("B {} {:.9f} {}\n", id, at.count(), percent_encoded(name));
-  if (!unwritten_.empty()) append("");
-  if (!unwritten_.empty() || !reserve(std::ssize(line) + longest_end_line, at)) {
-    if (!warned_) warn();
-    return false;
-  }
+  if (!try_append(line, longest_end_line, at)) return false;
   ++open_regions_;
-  append(line);
   return true;
 }
 
 void RegionFile::end(std::uint64_t id, base::Seconds at) {
   --open_regions_;
   append(fmt::format("E {} {:.9f}\n", id, at.count()));
+}
+
+void RegionFile::score(base::Seconds at, std::string_view name, double value, int rank) {
+  try_append(fmt::format("V {:.9f} {} {} {}\n", at.count(), rank, value, percent_encoded(name)), 0,
+             at);
+}
+
+bool RegionFile::try_append(std::string_view line, std::int64_t later_bytes, base::Seconds now) {
+  if (!unwritten_.empty()) append("");
+  if (!unwritten_.empty() || !reserve(std::ssize(line) + later_bytes, now)) {
+    if (!warned_) warn();
+    return false;
+  }
+  append(line);
+  return true;
 }
 
 bool RegionFile::reserve(std::int64_t bytes, base::Seconds now) {

@@ -1,7 +1,7 @@
 #pragma once
 
-// The file in which this process reports its regions to `parajoule measure`, in the folder that
-// PARAJOULE_REGIONS names. metering/lines/region_lines.h describes its lines.
+// The file in which this process reports regions and scores to `parajoule measure`, in the folder
+// that PARAJOULE_REGIONS names. metering/lines/region_lines.h describes its lines.
 
 #include <cstdint>
 #include <filesystem>
@@ -25,11 +25,14 @@ class RegionFile {
   /// Returns false if the region is dropped. `end` is only for the others.
   bool begin(std::uint64_t id, base::Seconds at, std::string_view name);
   void end(std::uint64_t id, base::Seconds at);
+  void score(base::Seconds at, std::string_view name, double value, int rank);
 
   void close() { descriptor_.close(); }
 
  private:
   explicit RegionFile(std::filesystem::path folder) : folder_(std::move(folder)) {}
+  /// Appends a line, if there is also room for `later_bytes`. Otherwise it warns once.
+  bool try_append(std::string_view line, std::int64_t later_bytes, base::Seconds now);
   bool reserve(std::int64_t bytes, base::Seconds now);
   bool create();
   bool allocate(std::int64_t bytes);

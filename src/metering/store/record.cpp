@@ -266,6 +266,7 @@ bool Record::gather(bool is_last) try {
     std::ranges::move(rows, std::back_inserter(std::get<std::vector<Row>>(queues)));
   };
   append(batch, collected.notes);
+  append(batch, collected.scores);
   if (live_) {
     append(batch, collected.settings);
     append(batch, collected.phases);

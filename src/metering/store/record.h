@@ -109,6 +109,7 @@ class Record {
     std::vector<Phase> phases = {};
     std::vector<Step> steps = {};
     std::vector<Note> notes = {};
+    std::vector<Epoch> scores = {};
     std::vector<Phase> open_regions = {};   ///< They replace those of the last time.
     std::vector<int> without_samples = {};  ///< Their steps get 0 samples, the earlier ones too.
     /// `phases` replace those of these processes that begin at these moments or later.

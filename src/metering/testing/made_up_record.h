@@ -29,6 +29,7 @@ struct MadeUpNode {
   std::vector<store::Setting> settings = {};
   std::vector<store::Phase> phases = {};
   std::vector<store::Step> steps = {};
+  std::vector<store::Epoch> scores = {};
 };
 
 /// The counter at a moment of the record.
@@ -83,6 +84,7 @@ inline std::filesystem::path made_record(const store::TemporaryFolder& folder,
   describe_processes(node, record);
   record.add(std::span<const store::Phase>(node.phases));
   for (const store::Step& step : node.steps) record.add(step);
+  for (const store::Epoch& score : node.scores) record.add(score);
   record.finish(store::State::done);
   return record.path();
 }
