@@ -15,7 +15,9 @@ from typing import Any
 _awaited = {"torch", "torch._dynamo.trace_rules", "torch._dynamo.skipfiles",
             "torch._dynamo.callback", "torch._dynamo.convert_frame",
             "torch._dynamo.eval_frame", "torch.distributed.pipelining.stage",
-            "parajoule.torch.method"}
+            "parajoule.torch.method", "transformers.trainer_callback",
+            "lightning.pytorch.trainer.connectors.logger_connector.logger_connector",
+            "pytorch_lightning.trainer.connectors.logger_connector.logger_connector"}
 import_seconds: dict[str, float] = {}  # of those modules
 
 

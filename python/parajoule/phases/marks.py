@@ -16,7 +16,7 @@ from time import monotonic
 from types import ModuleType
 from typing import Any, Callable
 
-from . import calls, compilation, import_seconds, loading
+from . import calls, compilation, import_seconds, loading, scores
 from . import table as kinds
 from .communication import Communication
 from .counting import is_ready_batch
@@ -456,4 +456,7 @@ ATTACH: dict[str, Callable[[ModuleType], None]] = {
     "torch._dynamo.convert_frame": lambda module: compilation.attach_frames(module, _there()[0]),
     "torch._dynamo.callback": lambda module: compilation.attach_callbacks(module, _there()[0]),
     "torch.distributed.pipelining.stage": _attach_pipeline,
-    "parajoule.torch.method": _attach_method}
+    "parajoule.torch.method": _attach_method,
+    "transformers.trainer_callback": scores.attach_transformers,
+    "lightning.pytorch.trainer.connectors.logger_connector.logger_connector": scores.attach_lightning,
+    "pytorch_lightning.trainer.connectors.logger_connector.logger_connector": scores.attach_lightning}
