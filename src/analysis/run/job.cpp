@@ -1,6 +1,7 @@
 #include "analysis/run/job.h"
 
 #include <algorithm>
+#include <cmath>
 #include <set>
 
 #include "analysis/run/run.h"
@@ -21,6 +22,29 @@ bool went_on_beside(const std::filesystem::path& earlier, const Configuration& l
   constexpr base::Seconds latest_write{2};
   return later.overlap && measure::time_after(later.overlap->continued_at, earlier) >
                               std::max(latest_write, later.overlap->length / 2);
+}
+
+const Attempt& longest_of(const std::vector<Attempt>& attempts) {
+  return *std::ranges::max_element(attempts, {}, &Attempt::steps);
+}
+
+double tokens_without_padding(const Attempt& attempt, const Attempt& longest) {
+  return double(attempt.tokens) * (1 - attempt.padding.value_or(longest.padding.value_or(0)));
+}
+
+/// `earlier` has the work before an attempt, and `own` all of that attempt's.
+ScorePoint point_of(const AttemptScore& score, const ScorePoint& earlier, const ScorePoint& own) {
+  return {.steps = earlier.steps + std::round(score.share_of_steps * own.steps),
+          .samples = earlier.samples + std::round(score.share_of_samples * own.samples),
+          .tokens = earlier.tokens + std::round(score.share_of_samples * own.tokens),
+          .value = score.value};
+}
+
+void add_point(const std::string& name, const ScorePoint& point, Scores& scores) {
+  const auto known = std::ranges::find(scores, name, &ScoreSeries::name);
+  auto& points = (known == scores.end() ? scores.emplace_back(ScoreSeries{name}) : *known).points;
+  if (!points.empty() && points.back().steps >= point.steps) points.pop_back();
+  points.push_back(point);
 }
 
 }  // namespace
@@ -108,7 +132,7 @@ std::int64_t Job::known_sum(std::int64_t Attempt::*count) const {
 std::optional<Work> Job::work() const {
   if (sum(&Attempt::steps) <= 0) return {};
   // What cannot be added up is that of the attempt with the most steps.
-  const Attempt& longest = *std::ranges::max_element(attempts, {}, &Attempt::steps);
+  const Attempt& longest = longest_of(attempts);
   Work work{
       .steps = double(sum(&Attempt::steps)),
       .samples = double(known_sum(&Attempt::samples)),
@@ -118,8 +142,7 @@ std::optional<Work> Job::work() const {
   const auto places = double(known_sum(&Attempt::tokens));
   for (const Attempt& attempt : attempts) {
     if (attempt.steps <= 0) continue;
-    const double padding = attempt.padding.value_or(longest.padding.value_or(0));
-    if (places > 0) work.tokens += double(attempt.tokens) * (1 - padding);
+    if (places > 0) work.tokens += tokens_without_padding(attempt, longest);
     work.recurring.activities += attempt.recurring.activities;
     work.once += (attempt.cost + attempt.recurring.activities.total() * -1) * (1 / trained);
   }
@@ -132,6 +155,30 @@ std::optional<Work> Job::work_of_last_record() const {
   std::erase_if(last.attempts,
                 [&](const Attempt& attempt) { return attempt.run_id != attempts.back().run_id; });
   return last.work();
+}
+
+Scores Job::scores() const {
+  const bool has_samples = known_sum(&Attempt::samples) > 0,
+             has_tokens = known_sum(&Attempt::tokens) > 0;
+  // An attempt that took no step has not replaced the work of the one before.
+  std::int64_t later_steps = sum(&Attempt::steps);
+  Scores scores;
+  ScorePoint earlier;
+  for (const Attempt& attempt : attempts) {
+    const ScorePoint own{
+        .steps = double(attempt.steps),
+        .samples = has_samples ? double(attempt.samples) : 0,
+        .tokens = has_tokens ? tokens_without_padding(attempt, longest_of(attempts)) : 0};
+    later_steps -= attempt.steps;
+    const bool loses = later_steps > 0 && attempt.unsaved_steps > 0;
+    const double kept = loses ? 1 - double(attempt.unsaved_steps) / own.steps : 1;
+    const ScorePoint end = point_of({"", 0, kept, kept}, earlier, own);
+    for (const AttemptScore& score : attempt.scores)
+      if (const ScorePoint point = point_of(score, earlier, own); point.steps <= end.steps)
+        add_point(score.name, point, scores);
+    earlier = end;
+  }
+  return scores;
 }
 
 Conversions Job::conversions() const {

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "analysis/run/attribution.h"
+#include "analysis/run/scores.h"
 #include "analysis/run/work.h"
 #include "metering/energy/account.h"
 #include "metering/store/reader.h"
@@ -57,7 +58,8 @@ struct Attempt {
   Cost in_steps = {};
   Cost start_up = {};  ///< until the last rank's first phase
   RecurringCosts recurring = {};
-  std::optional<double> padding = {};  ///< its share of `tokens`
+  std::optional<double> padding = {};     ///< its share of `tokens`
+  std::vector<AttemptScore> scores = {};  ///< in the order of time
 
   bool has_checkpoint = false;
   /// The work after its last checkpoint, if its death would lose that.
@@ -142,6 +144,10 @@ struct Job {
   /// These return the work of all attempts, or of those in the last record; none without steps.
   std::optional<Work> work() const;
   std::optional<Work> work_of_last_record() const;
+
+  /// Work that was lost with an earlier attempt does not count, and neither do its scores. Of
+  /// several values after the same step, the last holds.
+  Scores scores() const;
 
   template <class Value>
   Value sum(Value Attempt::*member) const {

@@ -50,7 +50,8 @@ Attempt analyse_attempt(RecordRows& rows, Run& run, store::Standing standing) {
   Attempt attempt{.run_id = run.header.id,
                   .standing = standing,
                   .span = rows.within_attempt(run.whole.span),
-                  .cost = run.cost_within(rows.attempt_span)};
+                  .cost = run.cost_within(rows.attempt_span),
+                  .scores = load_scores(rows, run)};
   if (!run.training) {
     if (run.command.expects_training || !run.is_command()) attempt.start_up = attempt.cost;
     return attempt;

@@ -7,6 +7,7 @@
 
 #include "analysis/run/loading.h"
 #include "base/parse.h"
+#include "metering/measure/scores.h"
 #include "metering/store/settings.h"
 
 namespace parajoule::run {
@@ -87,6 +88,7 @@ std::vector<Score> last_scores(const std::vector<store::Epoch>& rows) {
 
 void add_scores(const store::Reader& record, Run& run) {
   run.evaluations = record.rows<store::Epoch>();
+  std::erase_if(run.evaluations, measure::reporting_rank);  // The job has a program's scores.
   std::vector<store::Epoch> rows = run.evaluations;
   // An evaluation within an epoch is no result of it.
   std::erase_if(rows, [](const store::Epoch& row) { return row.set == "interim"; });

@@ -104,6 +104,9 @@ energy::NodeAccount above_idle(const energy::NodeAccount& command, const energy:
 /// Sets the attempts of `run.job`, and calls the rest for each attempt.
 void load_attempts(RecordRows& rows, Run& run);  // load_attempts.cpp
 
+/// Returns the scores of the attempt that `rows` and `run.training`, if any, are set to.
+std::vector<AttemptScore> load_scores(const RecordRows& rows, const Run& run);  // load_scores.cpp
+
 /// `run` is complete apart from this.
 JobRecord job_record_of(const Run& run);  // load_usage.cpp
 

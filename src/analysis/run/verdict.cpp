@@ -159,18 +159,33 @@ std::vector<Cause> causes_of(const Versions& versions, const Verdict& verdict) {
   return causes;
 }
 
+/// Whether the samples of both versions have about equally many tokens.
+bool have_like_samples(const Versions& versions) {
+  constexpr double notable = 0.05;
+  const auto length = [](const VersionRuns& version) {
+    return mean_count(version.runs, WorkUnit::token) / mean_count(version.runs, WorkUnit::sample);
+  };
+  const double first = length(versions[0]);
+  return std::isfinite(first) && std::abs(length(versions[1]) - first) <= notable * first;
+}
+
 /// Unseen padding matters only if it differs, and then so do the tokens of a sample.
 std::array<bool, 2> versions_that_may_hide_padding(const Versions& versions, WorkUnit unit) {
-  constexpr double notable = 0.05;
-  std::array<double, 2> lengths = {};
-  std::array<bool, 2> is_unknown = {};
-  for (std::size_t i = 0; i < versions.size() && unit == WorkUnit::token; ++i) {
-    const std::vector<Work>& runs = versions[i].runs;
-    lengths[i] = mean_count(runs, WorkUnit::token) / mean_count(runs, WorkUnit::sample);
-    is_unknown[i] = !std::ranges::all_of(runs, [](const Work& run) { return bool(run.padding); });
-  }
-  const bool are_alike = std::abs(lengths[1] - lengths[0]) <= notable * lengths[0];
-  return are_alike && std::isfinite(lengths[0]) ? std::array<bool, 2>() : is_unknown;
+  if (unit != WorkUnit::token || have_like_samples(versions)) return {};
+  const auto is_unknown = [](const VersionRuns& version) {
+    return !std::ranges::all_of(version.runs, [](const Work& run) { return bool(run.padding); });
+  };
+  return {is_unknown(versions[0]), is_unknown(versions[1])};
+}
+
+/// The padding is only estimated, so like samples say more exactly where the work is equal.
+void add_score_comparisons(const Versions& versions, std::span<const Work> all, Verdict& verdict) {
+  const bool by_samples = verdict.unit == WorkUnit::token && have_like_samples(versions) &&
+                          std::ranges::min(all, {}, &Work::samples).samples > 0;
+  verdict.scores = compare_scores(versions[0].scores, versions[1].scores,
+                                  by_samples ? WorkUnit::sample : verdict.unit);
+  for (std::size_t i = 0; i < versions.size(); ++i)
+    verdict.has_scores[i] = !std::ranges::all_of(versions[i].scores, &Scores::empty);
 }
 
 }  // namespace
@@ -210,6 +225,7 @@ std::optional<Verdict> verdict_on(VersionRuns first, VersionRuns second, energy:
   verdict.time = change_between(versions, {seconds, &Scatter::time}, 0);
   verdict.causes = causes_of(versions, verdict);
   verdict.may_hide_padding = versions_that_may_hide_padding(versions, verdict.unit);
+  add_score_comparisons(versions, all, verdict);
   return verdict;
 }
 

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "analysis/run/projection.h"
+#include "analysis/run/scores.h"
 #include "analysis/run/work.h"
 
 namespace parajoule::run {
@@ -18,6 +19,7 @@ struct VersionRuns {
   std::vector<Work> runs;  ///< at least one
   /// The relative error that its energies share, and the other version's do not, at 95 %.
   double bias = 0;
+  std::vector<Scores> scores = {};  ///< of each run
 };
 
 /// The second version against the first.
@@ -64,6 +66,8 @@ struct Verdict {
   /// The versions whose unknown padding may be why their samples have other numbers of tokens.
   std::array<bool, 2> may_hide_padding = {};
   bool has_bias = false;  ///< The interval of the energy includes `VersionRuns::bias`.
+  std::vector<ScoreComparison> scores = {};
+  std::array<bool, 2> has_scores = {};
 
   /// Whether the intervals cover the scatter between runs. Otherwise they lack it for a version.
   bool is_repeated() const { return runs[0] > 1 && runs[1] > 1; }
