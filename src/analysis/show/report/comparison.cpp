@@ -171,12 +171,12 @@ const std::vector<std::string_view>& compared_quantities() {
 }
 
 Limit limit_of(std::string_view text) {
-  const std::size_t at = text.find_first_of("<>");
+  const std::size_t at = text.find_last_of("<>");
   if (at == std::string_view::npos) refuse(text, "it has no > or <");
   const std::string_view name = text.substr(0, at);
   std::vector<std::string_view> known = compared_quantities();
   known.push_back(equal_work);
-  if (std::ranges::find(known, name) == known.end())
+  if (!name.starts_with(score_prefix) && std::ranges::find(known, name) == known.end())
     refuse(text, fmt::format("no quantity '{}'{}", name, base::hint(name, known)));
   std::string_view number = text.substr(at + 1);
   if (number.starts_with('+')) number.remove_prefix(1);

@@ -63,6 +63,9 @@ Judgement judged(const Comparison& comparison);
 /// The quantity of the verdict on two trainings. It needs their runs, and not only their points.
 inline constexpr std::string_view equal_work = "joules_for_equal_work";
 
+/// With a name after it, this is the quantity of a score in that verdict.
+inline constexpr std::string_view score_prefix = "score.";
+
 /// The quantities of points: energy_joules, wall_seconds, device_hours, joules_per_sample, error.
 const std::vector<std::string_view>& compared_quantities();
 

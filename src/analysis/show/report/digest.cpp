@@ -21,6 +21,7 @@ RunDigest digest_of(const run::Run& run) {
                    .steps = double(job.sum(&run::Attempt::steps)),
                    .samples = double(job.known_sum(&run::Attempt::samples)),
                    .work = job.work(),
+                   .scores = job.scores(),
                    .in_steps = job.sum(&run::Attempt::in_steps),
                    .findings = run::diagnose(run),
                    .candidates = run::diagnose(run, 0),

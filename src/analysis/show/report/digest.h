@@ -27,6 +27,7 @@ struct RunDigest {
   bool has_phases = false, is_pipeline = false;
   double steps = 0, samples = 0;  ///< 0 if unknown
   std::optional<run::Work> work = {};
+  run::Scores scores = {};
   run::Cost in_steps = {};                       ///< `Training::step` times `steps`
   std::vector<run::Finding> findings = {};       ///< as in the terminal
   std::vector<run::Finding> candidates = {};     ///< These include the small ones.

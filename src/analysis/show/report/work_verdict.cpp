@@ -61,8 +61,10 @@ std::optional<WorkVerdict> work_verdict(const NamedRuns& first, const NamedRuns&
       !a.partial.empty() || !b.partial.empty() || !may_be_versions(a, b))
     return {};
   const auto version_of = [&](const NamedRuns& named) {
-    return run::VersionRuns{work_of(named.runs),
-                            a.hardware == b.hardware ? 0 : named.point->bias.value_or(0)};
+    run::VersionRuns version{work_of(named.runs),
+                             a.hardware == b.hardware ? 0 : named.point->bias.value_or(0)};
+    for (const RunDigest* run : named.runs) version.scores.push_back(run->scores);
+    return version;
   };
   run::VersionRuns one = version_of(first), other = version_of(second);
   if (one.runs.empty() || other.runs.empty()) return {};
@@ -103,7 +105,7 @@ nlohmann::ordered_json verdict_json(const WorkVerdict& verdict) {
           {"second", version_json(verdict, 1)}, {"energy", change_json(found.energy)},
           {"time", change_json(found.time)},    {"whole_job", whole_job_json(verdict)},
           {"causes", std::move(causes)},        {"left_out", std::move(left_out)},
-          {"said", sentences_of(verdict)}};
+          {"scores", scores_json(found)},       {"said", sentences_of(verdict)}};
 }
 
 }  // namespace parajoule::report

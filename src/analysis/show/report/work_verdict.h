@@ -43,6 +43,14 @@ Comparison comparison_of(const run::Verdict& verdict);
 /// The first sentence is the verdict. The others give its causes, and say what it covers.
 std::vector<std::string> sentences_of(const WorkVerdict& verdict);  // work_verdict_text.cpp
 
+// These three are in work_verdict_scores.cpp.
+
+/// Some of them may be empty.
+std::vector<std::string> score_sentences(const WorkVerdict& verdict);
+nlohmann::ordered_json scores_json(const run::Verdict& verdict);
+/// `quantity` begins with `score_prefix`. The change is relative to the size of the first score.
+Comparison comparison_of_score(const run::Verdict& verdict, std::string_view quantity);
+
 /// Returns "108 in money" and "137 kg of CO2", as far as the rates are known.
 std::vector<std::string> amounts_for(double joules, const Rates& rates);  // work_verdict_text.cpp
 /// It is empty without any `pauses`.

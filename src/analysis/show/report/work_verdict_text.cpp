@@ -176,10 +176,11 @@ std::string never_seen_sentence(const std::vector<run::Activity>& pauses) {
 
 std::vector<std::string> sentences_of(const WorkVerdict& verdict) {
   const run::Verdict& found = verdict.found;
-  std::vector<std::string> said = {first_sentence(verdict),   whole_job_sentence(verdict),
-                                   causes_sentence(found),    time_sentence(found),
-                                   unit_sentence(found),      once_sentence(verdict),
-                                   interval_sentence(verdict)};
+  std::vector<std::string> said = {first_sentence(verdict), whole_job_sentence(verdict),
+                                   causes_sentence(found)};
+  std::ranges::move(score_sentences(verdict), std::back_inserter(said));
+  said.insert(said.end(), {time_sentence(found), unit_sentence(found), once_sentence(verdict),
+                           interval_sentence(verdict)});
   for (const run::UnseenPause& pause : found.unseen)
     said.push_back(unseen_sentence(verdict, pause));
   said.push_back(never_seen_sentence(found.never_seen));
