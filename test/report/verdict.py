@@ -36,6 +36,11 @@ def program(bench: Bench, name: str, padding: float = 0, command: str = "python 
                 for key, value in {"rank": rank, "gpu": f"GPU-{rank}", **facts}.items()}
     settings.update(shape.pop("settings", {}))
     change = as_command(command) + "DELETE FROM setting WHERE key = 'epochs';" + shape.pop("change", "")
+    # A score is an SQL expression of the epoch.
+    for score, value in shape.pop("scores", {}).items():
+        change += (f"INSERT INTO epoch SELECT epoch, seconds, 'rank 0', '{score}', {value}, 1 FROM epoch "
+                   "WHERE metric = 'top1_error';")
+    change += "DELETE FROM epoch WHERE \"set\" NOT LIKE 'rank %';"
     return job(bench, name, change, forward=0.3 * places, backward=0.6 * places, settings=settings, **shape)
 
 
@@ -78,6 +83,7 @@ def one_verdict(bench: Bench) -> None:
     said = verdict["said"]
     assert said[0].startswith("<b>after took 59 % less energy than before ("), said
     assert said[1] == "The difference comes mostly from padding (−41 points) and evaluation (−17).", said
+    assert said[2].startswith("Quality was not compared; call parajoule.score("), said
     for output in (bench.output, bench.run("runs", "compare", "before", "<b>after")[1]):
         assert output.splitlines()[:len(said)] == said, output
     text = (bench.folder / "page/index.html").read_text()
@@ -167,7 +173,48 @@ def whole_job(bench: Bench) -> None:
             assert status == 2 and message in errors, (command, length, errors)
 
 
-CASES = {function.__name__: function for function in (one_verdict, guard, name_means_repeats, whole_job)}
+def scores(bench: Bench) -> None:
+    """An epoch has 10 steps of 512 samples, and the loss falls by 1 in each."""
+    for name, offset, shape in (("before", 0, {"epochs": 4, "padding": 0.5}), ("after", 0.5, {})):
+        for seed in range(3):
+            values = {"validation_loss": f"{4.9 + offset + seed / 10} - epoch", "<q>": "0.25", "lost": "NULL", "z": "1"}
+            program(bench, name, seed=seed, number=seed, scores=values, **shape)
+        (bench.folder / "records").rename(bench.folder / name)
+    page, sections = bench.report("before", "after")
+    verdict = page["verdict"]
+    assert compared(bench, "before", "after")["verdict"] == verdict
+    assert verdict["said"][2:6] == [
+        "The validation loss after 15360 samples was 3.50 ± 0.25 instead of 3.00 ± 0.25, which differs beyond chance.",
+        "The <q> after 15360 samples was 0.250 in both.", "The lost after 15360 samples was not a number in both.",
+        "The JSON has 1 more score."], verdict["said"]
+    assert [score["name"] for score in verdict["scores"]] == ["validation_loss", "<q>", "lost", "z"], verdict
+    assert "<q>" not in (bench.folder / "page/index.html").read_text()
+    curve = sections["scores"]["figures"][0]["curves"][0]["marks"]
+    assert [mark["x"] for mark in curve] == [epoch * 10 * TOKENS_PER_STEP for epoch in (1, 2, 3, 4)], curve
+    for limit, status in (("validation_loss>+5%", 1), ("validation_loss>+15%", 7), ("validation_loss>+30%", 0),
+                          ("<q><-1%", 0), ("lost>+1%", 7), ("unknown>+1%", 7)):
+        assert compared(bench, "before", "after", "--fail-if", f"score.{limit}")["status"] == status, limit
+
+    for name, shape, sentence in (
+            ("between", {"epochs": 1, "steps": 25, "scores": {"validation_loss": "7"}},
+             "The validation loss after 12800 samples was 7.00 instead of 3.50 ± 0.25; for before, that is interpolated"),
+            ("short", {"epochs": 1, "steps": 8, "scores": {"validation_loss": "7"}}, "were not evaluated after equal work"),
+            ("renamed", {"scores": {"loss": "7"}}, "because the scores have different names"),
+            ("silent", {}, "because silent has no scores")):
+        write_side(bench, name, 1, **shape)
+        said = compared(bench, "before", name)["verdict"]["said"]
+        assert any(sentence in each for each in said), said
+
+
+def scores_of_trainer(bench: Bench) -> None:
+    job(bench, "a", "UPDATE epoch SET numerator = 200 - 50 * epoch;")
+    job(bench, "b", "UPDATE epoch SET numerator = 300 - 50 * epoch;", number=1, forward=0.1)
+    said = compared(bench, "a", "b")["verdict"]["said"]
+    assert "The validation top1 error after 10240 samples was 25.0 % instead of 15.0 %." in said, said
+
+
+CASES = {function.__name__: function
+         for function in (one_verdict, guard, name_means_repeats, whole_job, scores, scores_of_trainer)}
 
 
 if __name__ == "__main__":

@@ -96,9 +96,13 @@ std::string judgement_text(const Comparison& comparison, Judgement judgement) {
   if (judgement == Judgement::within) return "within the limit";
   if (comparison.configurations == 0 && comparison.quantity == report::equal_work)
     return "cannot tell: each side needs one version of the same training, with a whole energy";
+  const bool is_score = comparison.quantity.starts_with(report::score_prefix);
+  if (comparison.configurations == 0 && is_score)
+    return "cannot tell: two versions of a training need finite values of this score after equal "
+           "work, the first other than 0";
   if (comparison.configurations == 0)
     return "cannot tell: no configuration has this number on both sides";
-  if (!comparison.half_width && comparison.quantity == report::equal_work)
+  if (!comparison.half_width && (is_score || comparison.quantity == report::equal_work))
     return "cannot tell: this needs repeated runs on both sides";
   if (!comparison.half_width)
     return "cannot tell: this needs repeated runs on both sides, or several configurations";
@@ -219,7 +223,9 @@ int compare(const CompareArguments& arguments) {
   if (verdict) all.push_back(report::comparison_of(verdict->found));
   for (std::size_t i = 0; i < asked.size(); ++i) {
     const auto known = std::ranges::find(all, asked[i].quantity, &Comparison::quantity);
-    const Comparison found = known == all.end() ? Comparison{asked[i].quantity} : *known;
+    Comparison found = known == all.end() ? Comparison{asked[i].quantity} : *known;
+    if (verdict && found.quantity.starts_with(report::score_prefix))
+      found = report::comparison_of_score(verdict->found, asked[i].quantity);
     answers.push_back({limits[i], found, report::judged(found, asked[i])});
   }
   if (const Comparison& main = verdict ? all.back() : all.front(); asked.empty())
