@@ -172,6 +172,18 @@ json scores_of(const run::Run& run) {
   return scores;
 }
 
+json score_series_of(const run::Job& job) {
+  json all = json::array();
+  for (const auto& [name, points] : job.scores()) {
+    json values = json::array();
+    for (const auto& [steps, samples, tokens, value] : points)
+      values.push_back(
+          {{"steps", steps}, {"samples", samples}, {"tokens", tokens}, {"value", value}});
+    all.push_back({{"name", name}, {"last", points.back().value}, {"points", std::move(values)}});
+  }
+  return all;
+}
+
 json job_of(const run::Run& run) {
   const run::Usage usage = run.job.usage();
   return {{"wall_seconds", usage.wall},
@@ -179,6 +191,7 @@ json job_of(const run::Run& run) {
           {"steps", run.job.sum(&run::Attempt::steps)},
           {"amounts", amounts_json(summary::amounts_of(run.job))},
           {"missing", run.job.missing},
+          {"scores", score_series_of(run.job)},
           {"attempts", attempts_json(run)}};
 }
 

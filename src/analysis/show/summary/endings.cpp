@@ -297,6 +297,7 @@ Ending measure_ending(const run::Run& run, const std::string& details) {
   const WasteLines waste = waste_lines(run);
   add_rows(ending.answer, {training.work, training.speed, training.per_work});
   const std::size_t usual_rows = ending.answer.size();
+  add_rows(ending.answer, {{"last score", last_scores_line(run.job, 2)}});
   add_rows(ending.answer, attempt_lines(run));
   ending.free_rows += ending.answer.size() - usual_rows;
   add_rows(ending.answer, {waste.waste, waste.advice, waste.saving});

@@ -13,6 +13,7 @@
 #include "analysis/show/summary/energy_text.h"
 #include "analysis/show/summary/many_nodes.h"
 #include "analysis/show/summary/measure_parts.h"
+#include "analysis/show/summary/quality.h"
 #include "analysis/show/summary/saving_text.h"
 #include "analysis/show/summary/training.h"
 #include "runs/terminal/energy_unit.h"
@@ -217,6 +218,7 @@ std::string measure_text(const run::Run& run, const TextOptions& options) {
   add(text, "hint", saving_hint(run));
   add(text, "devices", device_hours(run));
   for (const std::string& line : converted(run)) add(text, "", line);
+  add(text, "last score", last_scores_line(run.job, SIZE_MAX));
   const auto [work, speed, per_work, utilisation, slow, warm_up] = training_lines(run);
   for (const std::string& part :
        {attempts_table(run, look, columns) + named_lines_text(attempt_lines(run), columns),

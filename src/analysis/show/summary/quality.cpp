@@ -1,5 +1,6 @@
 #include "analysis/show/summary/quality.h"
 
+#include <algorithm>
 #include <cmath>
 #include <optional>
 #include <string_view>
@@ -7,6 +8,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/text.h"
 #include "runs/terminal/numbers.h"
 
 namespace parajoule::summary {
@@ -64,6 +66,16 @@ std::string quality_line(const Scores& scores) {
         parts.push_back(
             fmt::format("{} {}", terminal::metric_name(score.metric), metric_value(score)));
   return parts.empty() ? "" : fmt::format("validation {}", fmt::join(parts, ", "));
+}
+
+std::string last_scores_line(const run::Job& job, std::size_t most) {
+  const run::Scores scores = job.scores();
+  std::vector<std::string> parts;
+  for (const run::ScoreSeries& series : std::span(scores).first(std::min(most, scores.size())))
+    parts.push_back(fmt::format("{} {}", base::without_controls(series.name),
+                                terminal::rounded(series.points.back().value)));
+  if (scores.size() > most) parts.push_back(fmt::format("{} more", scores.size() - most));
+  return fmt::to_string(fmt::join(parts, ", "));
 }
 
 std::string skill_line(const Scores& scores) {

@@ -16,6 +16,9 @@ std::string quality_text(const std::vector<run::Score>& scores, terminal::Look l
 /// The metrics of the validation set in one line, errors first; empty without any.
 std::string quality_line(const std::vector<run::Score>& scores);
 
+/// The last value of each of the first `most` scores, in one line; empty without any.
+std::string last_scores_line(const run::Job& job, std::size_t most);
+
 /// The RMSE of each variable over that of persistence, in one line; empty without a forecast.
 std::string skill_line(const std::vector<run::Score>& scores);
 
