@@ -3,6 +3,7 @@
 
 set(cases
   status missing not_executable without_first_line killed signals_to_us signals_to_the_group
+  signal_to_us_and_the_group
   ended_by_term exits_on_term signal_state nohup files environment arguments no_command commas
   unwritable_folders unwritable_outputs odd_outputs outputs_to_streams limited_files odd_regions
   two_at_once own_load daemon_within daemon_beyond many_children killed_meter pipelines idle regions outputs prices_by_the_hour keys interrupted stopped stopped_alone stop_undone

@@ -34,7 +34,7 @@ import several_nodes
 import strangers
 import terminal
 import together
-from bench import Bench, Record, default_signals, own_group, sent, wait_for
+from bench import Bench, Record, children, default_signals, own_group, sent, wait_for
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 import cases  # noqa: E402
@@ -103,6 +103,23 @@ def signals(to_group):
         assert told()["counts"] == dict.fromkeys([*SIGNALS, "SIGUSR2"], 1), told()
     case.__doc__ = f"each signal to {'the group' if to_group else 'us'} reaches the command once"
     return case
+
+
+def signal_to_us_and_the_group(bench):
+    """`timeout` sends both. The witness is held until the front has taken the first and has the second."""
+    process, told = bench.listener("SIGINT", "SIGUSR2", preexec_fn=own_group)
+    witness = next(child for child in children(process.pid)
+                   if pathlib.Path(f"/proc/{child}/comm").read_text() == "witness\n")
+    status = pathlib.Path(f"/proc/{process.pid}/status")
+    os.kill(witness, signal.SIGSTOP)
+    sent(process, signal.SIGINT, to_group=False)
+    wait_for("the front", lambda: not int(status.read_text().split("ShdPnd:")[1].split()[0], 16) >> signal.SIGINT - 1 & 1)
+    sent(process, signal.SIGINT, to_group=True)
+    os.kill(witness, signal.SIGCONT)
+    wait_for("SIGINT", lambda: told()["counts"].get("SIGINT"))
+    sent(process, signal.SIGUSR2, to_group=False)
+    assert process.wait(60) == 0
+    assert told()["counts"] == {"SIGINT": 1, "SIGUSR2": 1}, told()
 
 
 def ended_by_term(bench):
@@ -640,6 +657,7 @@ CASES = {
     "killed": killed,
     "signals_to_us": signals(False),
     "signals_to_the_group": signals(True),
+    "signal_to_us_and_the_group": signal_to_us_and_the_group,
     "ended_by_term": ended_by_term,
     "exits_on_term": exits_on_term,
     "signal_state": signal_state,

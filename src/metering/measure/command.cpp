@@ -76,7 +76,11 @@ void Command::take(const Signal& signal) {
   if (signal.number == SIGCONT) stop_ = 0;
   if (asks_to_stop(signal.number)) stop_ = signal.number;
   const bool alone = signal.sent && !status_ && !witness_.got(signal.number);
-  if (alone && !superseded(signal.number)) {
+  // `timeout` signals its child and then the group, so the second may be what the witness got.
+  const bool is_double = std::exchange(doubled_, 0) == signal.number;
+  if (signal.sent && !alone && signal.number < SIGRTMIN && is_pending(signal.number))
+    doubled_ = signal.number;
+  if (alone && !is_double && !superseded(signal.number)) {
     if (signal.with_value)
       sigqueue(process_, signal.number, signal.value);
     else

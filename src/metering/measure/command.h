@@ -67,6 +67,7 @@ class Command {
   pid_t process_;
   std::optional<int> status_;  ///< of waitpid
   int stop_ = 0;               ///< the signal that asked us and the command to stop
+  int doubled_ = 0;  ///< a signal that the group got, and that has since come to us once more
   bool stopped_ = false;
 };
 

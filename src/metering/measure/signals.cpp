@@ -30,12 +30,15 @@ bool of_own_write(const signalfd_siginfo& info) {
 
 bool asks_to_stop(int signal) { return std::ranges::count(stop_signals, signal) > 0; }
 
-bool superseded(int signal) {
+bool is_pending(int signal) {
   sigset_t pending;
   sigpending(&pending);
-  const auto came = [&](int later) { return sigismember(&pending, later) == 1; };
-  if (asks_to_stop(signal)) return came(SIGCONT);
-  return signal == SIGCONT && std::ranges::any_of(stop_signals, came);
+  return sigismember(&pending, signal) == 1;
+}
+
+bool superseded(int signal) {
+  if (asks_to_stop(signal)) return is_pending(SIGCONT);
+  return signal == SIGCONT && std::ranges::any_of(stop_signals, is_pending);
 }
 
 Signals::Signals() {

@@ -24,6 +24,9 @@ bool asks_to_stop(int signal);
 /// the reverse. The kernel then discards it wherever it is still pending, also in the `Witness`.
 bool superseded(int signal);
 
+/// Whether it has come, and was not yet taken.
+bool is_pending(int signal);
+
 /// All signals that can be held back, from construction on, and handed out one by one: whoever
 /// stands between a person and a command must die of none of them. Those that tell of a fault of
 /// this very process are left alone. One at a time in a process, before it has threads. They stay
