@@ -47,6 +47,22 @@ for rank in (2, 1, 3):
     os.wait()
 """
 
+CLOSES_FILES = """
+import os, time, parajoule, torch
+model = torch.nn.Linear(4, 1)
+optimizer = torch.optim.SGD(model.parameters(), 0.1)
+for step in range(1, 7):
+    model(torch.ones(8, 4)).sum().backward()
+    optimizer.step()
+    parajoule.score(loss=step)
+    if step == 3:
+        time.sleep(0.6)  # The observer has made its file.
+        os.closerange(3, 64)
+        files = [open(f"own{number}", "w") for number in range(20)]
+time.sleep(0.6)
+print(sum(os.path.getsize(file.name) for file in files))
+"""
+
 TRANSFORMERS = """
 import json, torch, transformers
 torch.manual_seed(0)
@@ -117,6 +133,11 @@ class OneLine(Measured):
 
     def test_the_last_value_of_the_lowest_rank_counts_without_steps(self) -> None:
         self.assertEqual(self.measure(WITHOUT_STEPS)[1], {"accuracy": [(0, 0, 2)]})
+
+    def test_files_that_get_our_descriptors_stay_untouched(self) -> None:
+        done, scores = self.measure(CLOSES_FILES, "--torch")
+        self.assertEqual(done.stdout, "0\n")
+        self.assertEqual(scores["loss"][-1][2], 6)
 
     def test_nothing_is_read_outside_measure(self) -> None:
         text = "import parajoule, types; parajoule.score(loss=types.SimpleNamespace(item=exit)); print('on')"

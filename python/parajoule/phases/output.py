@@ -85,7 +85,8 @@ class Output:
 
     def __init__(self, folder: str) -> None:
         self._folder = folder
-        self._file = -1
+        self._file, self._path = -1, ""
+        self._opened: os.stat_result | None = None
         self._lock_line = ""  # follows the first line
         self._last_step: float | None = None  # the end of the last one in the file
         self._summed = SUMMED
@@ -133,8 +134,29 @@ class Output:
     def close(self) -> None:
         """A forked child must call this, because the file's lock shows that its writer lives."""
         with contextlib.suppress(OSError):
-            os.close(self._file)
+            if self._status():
+                os.close(self._file)
+        self._file, self._path = -1, ""
+
+    def _status(self) -> os.stat_result | None:
+        """The program may have closed all descriptors, and got this number for a file of its own."""
+        try:
+            status = os.fstat(self._file)
+        except OSError:
+            return None
+        return status if self._opened and os.path.samestat(status, self._opened) else None
+
+    def _open(self) -> os.stat_result:
         self._file = -1
+        if self._path:
+            self._file = os.open(self._path, os.O_WRONLY | os.O_APPEND)
+        else:
+            self._file, self._path = tempfile.mkstemp(prefix=f"{os.getpid()}-torch-", dir=self._folder)
+        with contextlib.suppress(OSError):  # Some file systems have no locks.
+            fcntl.flock(self._file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+            self._lock_line = "F locked 1\n"
+        self._opened = os.fstat(self._file)
+        return self._opened
 
     def _keep(self, line: str) -> None:
         if line[0] not in "PS":
@@ -180,12 +202,7 @@ class Output:
     def _room(self) -> int:
         """Returns the bytes that the file may still take, and creates it if there is none."""
         try:
-            if self._file < 0:
-                self._file, _ = tempfile.mkstemp(prefix=f"{os.getpid()}-torch-", dir=self._folder)
-                with contextlib.suppress(OSError):  # Some file systems have no locks.
-                    fcntl.flock(self._file, fcntl.LOCK_SH | fcntl.LOCK_NB)
-                    self._lock_line = "F locked 1\n"
-            file, system = os.fstat(self._file), os.fstatvfs(self._file)
+            file, system = self._status() or self._open(), os.fstatvfs(self._file)
         except OSError:
             return 0
         if not file.st_nlink and not os.access(f"{self._folder}/restored", os.F_OK):

@@ -178,7 +178,7 @@ bool Program::may_tell() {
   if (!folder_) return false;
   file_ = RegionFile::make(*folder_, now());
   if (!file_) folder_.reset();
-  return file_.has_value();
+  return file_ != nullptr;
 }
 
 /// Returns false if no such region was begun under the wrapper.

@@ -56,7 +56,7 @@ class Program {
 
   mutable std::mutex mutex_;  ///< guards what follows; never held while meters are read
   std::optional<std::string> folder_;
-  std::optional<RegionFile> file_;
+  std::unique_ptr<RegionFile> file_;
   std::map<std::uint64_t, bool> told_;  ///< open regions, and whether each is in the file
   std::function<void()> wait_;
   /// By the first number that its regions may have. They stay after `stop`, for what may still be

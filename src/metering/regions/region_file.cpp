@@ -12,6 +12,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "base/descriptor.h"
+
 namespace parajoule::regions {
 namespace {
 
@@ -82,10 +84,11 @@ bool is_allowed_size(std::int64_t size) {
 
 }  // namespace
 
-std::optional<RegionFile> RegionFile::make(const std::filesystem::path& folder, base::Seconds now) {
+std::unique_ptr<RegionFile> RegionFile::make(const std::filesystem::path& folder,
+                                             base::Seconds now) {
   if (::faccessat(AT_FDCWD, (folder / ".").c_str(), W_OK, AT_EACCESS) != 0) return {};
-  RegionFile file(folder);
-  file.reserve(0, now);
+  std::unique_ptr<RegionFile> file(new RegionFile(folder));
+  file->reserve(0, now);
   return file;
 }
 
@@ -121,7 +124,7 @@ bool RegionFile::reserve(std::int64_t bytes, base::Seconds now) {
   if (size_ + bytes <= allocated_) return true;
   if (now < retry_at_) return false;
   // One page holds the longest line. Larger pieces save system calls in a busy process.
-  if ((descriptor_ >= 0 || create()) && allocate(std::clamp(allocated_, page, 32 * kib)))
+  if ((file_.empty() ? create() : is_open()) && allocate(std::clamp(allocated_, page, 32 * kib)))
     return true;
   retry_at_ = now + (descriptor_ >= 0 ? retry_after : 10 * retry_after);
   return false;
@@ -133,12 +136,30 @@ bool RegionFile::create() {
   if (space.is_freed && is_crowded(folder_, space.spare)) return false;
   // The time makes the name unique, because process ids are reused.
   const auto time = std::chrono::steady_clock::now().time_since_epoch().count();
-  const std::filesystem::path file = folder_ / fmt::format("{}-{}", ::getpid(), time);
-  descriptor_ = base::Descriptor(
-      ::open(file.c_str(), O_CREAT | O_EXCL | O_WRONLY | O_APPEND | O_CLOEXEC, 0644));
-  if (descriptor_ < 0) return false;
-  if (::flock(descriptor_, LOCK_SH | LOCK_NB) == 0) append(locked_line);
+  file_ = folder_ / fmt::format("{}-{}", ::getpid(), time);
+  if (!open(O_CREAT | O_EXCL)) file_.clear();
+  return !file_.empty();
+}
+
+bool RegionFile::open(int flags) {
+  descriptor_ = ::open(file_.c_str(), flags | O_WRONLY | O_APPEND | O_CLOEXEC, 0644);
+  struct stat file {};
+  if (::fstat(descriptor_, &file) != 0) return false;
+  identity_ = {file.st_dev, file.st_ino};
+  if (::flock(descriptor_, LOCK_SH | LOCK_NB) == 0 && size_ == 0) append(locked_line);
   return true;
+}
+
+bool RegionFile::owns_descriptor() const {
+  struct stat file {};
+  return ::fstat(descriptor_, &file) == 0 && identity_ == std::pair(file.st_dev, file.st_ino);
+}
+
+bool RegionFile::is_open() { return owns_descriptor() || (descriptor_ >= 0 && open(0)); }
+
+void RegionFile::close() {
+  if (owns_descriptor()) ::close(descriptor_);
+  descriptor_ = -1;
 }
 
 bool RegionFile::allocate(std::int64_t bytes) {
@@ -159,6 +180,7 @@ bool RegionFile::allocate(std::int64_t bytes) {
 void RegionFile::append(std::string_view line) {
   size_ += std::ssize(line);
   unwritten_ += line;
+  if (!is_open()) return;
   const ssize_t written = ::write(descriptor_, unwritten_.data(), unwritten_.size());
   if (written > 0) unwritten_.erase(0, std::size_t(written));
 }

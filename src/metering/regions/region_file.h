@@ -5,11 +5,12 @@
 
 #include <cstdint>
 #include <filesystem>
-#include <optional>
+#include <memory>
 #include <string>
 #include <string_view>
 
-#include "base/descriptor.h"
+#include <sys/types.h>
+
 #include "base/quantity.h"
 
 namespace parajoule::regions {
@@ -20,14 +21,18 @@ namespace parajoule::regions {
 class RegionFile {
  public:
   /// Returns none if the folder is gone or not writable.
-  static std::optional<RegionFile> make(const std::filesystem::path& folder, base::Seconds now);
+  static std::unique_ptr<RegionFile> make(const std::filesystem::path& folder, base::Seconds now);
+
+  RegionFile(const RegionFile&) = delete;
+  RegionFile& operator=(const RegionFile&) = delete;
+  ~RegionFile() { close(); }
 
   /// Returns false if the region is dropped. `end` is only for the others.
   bool begin(std::uint64_t id, base::Seconds at, std::string_view name);
   void end(std::uint64_t id, base::Seconds at);
   void score(base::Seconds at, std::string_view name, double value, int rank);
 
-  void close() { descriptor_.close(); }
+  void close();
 
  private:
   explicit RegionFile(std::filesystem::path folder) : folder_(std::move(folder)) {}
@@ -35,12 +40,18 @@ class RegionFile {
   bool try_append(std::string_view line, std::int64_t later_bytes, base::Seconds now);
   bool reserve(std::int64_t bytes, base::Seconds now);
   bool create();
+  /// The program may have closed all descriptors, and got our number for a file of its own.
+  bool owns_descriptor() const;
+  /// Returns whether the descriptor is that of our file, if need be after opening it again.
+  bool is_open();
+  bool open(int flags);
   bool allocate(std::int64_t bytes);
   void append(std::string_view line);
   void warn();
 
-  std::filesystem::path folder_;
-  base::Descriptor descriptor_;
+  std::filesystem::path folder_, file_;  ///< The file is empty until it is made.
+  int descriptor_ = -1;
+  std::pair<dev_t, ino_t> identity_;
   std::int64_t size_ = 0;       ///< includes holes and `unwritten_`
   std::int64_t allocated_ = 0;  ///< the offset up to which there is space
   std::int64_t open_regions_ = 0;

@@ -25,7 +25,8 @@ struct RegionFileTest : testing::Test {
   }
 
   meter::MadeUpTree tree;
-  RegionFile file = RegionFile::make(tree.root(), Seconds(0)).value();
+  const auto made = RegionFile::make(tree.root(), Seconds(0));
+  RegionFile& file = *made;
   fs::path path = fs::directory_iterator(tree.root())->path();
   base::Descriptor reader{::open(path.c_str(), O_RDWR | O_CLOEXEC)};
 };
@@ -75,7 +76,7 @@ TEST_F(RegionFileTest, ProcessesInACrowdedFolderShareOneWarning) {
   fs::create_directory(tree.root() / "freed");
   for (int i = 0; i < 4096; ++i) fs::create_hard_link(path, tree.root() / std::to_string(i));
   for (int i = 0; i < 2; ++i)
-    EXPECT_FALSE(RegionFile::make(tree.root(), Seconds(0)).value().begin(1, Seconds(0), "x"));
+    EXPECT_FALSE(RegionFile::make(tree.root(), Seconds(0))->begin(1, Seconds(0), "x"));
   const base::Descriptor shared(::open((tree.root() / "dropped").c_str(), O_RDONLY | O_CLOEXEC));
   EXPECT_EQ(std::ranges::count(base::read_all(shared), 'W'), 1);
 }
