@@ -248,6 +248,16 @@ class CourseTest(unittest.TestCase):
         self.check(forward=6 * FORWARD, backward=6 * BACKWARD, update=3 * UPDATE)
         self.assertEqual((self.loop.samples(), self.loop.column(4)), ([24] * 3, ["48"] * 3))
 
+    def test_passes_are_soon_written_as_steps_if_no_optimizer_was_made(self) -> None:
+        for has_optimizer, least, most in ((False, 15, 20), (True, 0, 0)):
+            loop = Loop(has_optimizer)
+            for _ in range(20):
+                loop.call()
+                loop.begin_backward()
+                loop.passes(0.5)
+                loop.mark(Course.passed)
+            self.assertTrue(least <= len(loop.samples()) <= most, loop.samples())
+
     def test_a_long_loop_without_an_optimizer_is_written_as_it_goes(self) -> None:
         for _ in range(course.ACCUMULATED + 100):
             self.loop.passes(0.02)

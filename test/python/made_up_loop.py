@@ -24,9 +24,9 @@ def stack_of(text):
 
 
 class Loop:
-    def __init__(self):
+    def __init__(self, has_optimizer=True):
         self.now, self.text = 1000.0, ""
-        self.course = Course(self.now, self._write)
+        self.course = Course(self.now, self._write, has_optimizer=lambda: has_optimizer)
         self.course.table.add_loops("train.py", {(5, 39), (30, 35)})
 
     def _write(self, lines):

@@ -33,7 +33,8 @@ class Course:
     written before the first backward pass: most processes that import PyTorch train nothing."""
 
     def __init__(self, begin: float, write: Callable[[str], Any],
-                 has_room: Callable[[int], bool] = bool) -> None:
+                 has_room: Callable[[int], bool] = bool,
+                 has_optimizer: Callable[[], bool] = lambda: True) -> None:
         self._write, self._has_room = write, has_room
         self._written = self._passed = begin  # the last write, and the last backward pass's end
         self._lines: list[str] = []
@@ -45,7 +46,7 @@ class Course:
         self.trained = False  # There was a backward pass.
         self.in_microbatches = False  # As in a pipeline, calls may be ahead of backward passes.
         self.waits_in_graphs = False  # A graph that was replayed has collectives.
-        self._updates = Updates(self.steps)
+        self._updates = Updates(self.steps, has_optimizer)
         self._way = Pass()  # the last one through a loader
         self._passes: list[Pass] = []  # that train
         self._undecided: list[Pass] = []  # that have yet to lead to a backward pass

@@ -361,6 +361,7 @@ def _attach_optimizers(torch: Any, recorder: Recorder) -> None:
             kind.step = _between(before, kind.step, after)
 
     def mark_and_patch(self: Any) -> None:
+        recorder.has_optimizer = True
         recorder.safely(mark_steps, type(self))
         patch(self)
 

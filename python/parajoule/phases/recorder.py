@@ -75,6 +75,7 @@ class Recorder:
         self._marks: list[Any] = []
         self.inside: set[int] = set()  # threads that are within a model
         self._task = getattr(torch._C, "_current_graph_task_id", lambda: -1)
+        self.has_optimizer = False
         self.guard = Guard(self._give_up)
         self.safely = self.guard.call
         self._begin(import_seconds)
@@ -123,7 +124,7 @@ class Recorder:
         self._unread: Iterable[Any] = ()  # marks whose work an interrupt has cut short
         now = monotonic()
         self.due = now + TOGETHER
-        self._course = Course(now - since, self._write, self._has_room)
+        self._course = Course(now - since, self._write, self._has_room, lambda: self.has_optimizer)
         self.stacks = Stacks(self._course.table)
 
     def _before_fork(self) -> None:

@@ -2,21 +2,25 @@
 
 from __future__ import annotations
 
+from typing import Callable
+
 from .steps import Step, Steps
 
 ACCUMULATED = 1000  # backward passes after which no optimizer is expected any more
+# A program that has made no optimizer gets fewer, so that a kill does not lose its steps.
+SET_UP_PASSES, SET_UP_SECONDS = 8, 3.0
 NO_OPTIMIZER = "no optimizer step was seen, so each backward pass counts as a step"
 
 
 class Updates:
-    def __init__(self, steps: Steps) -> None:
+    def __init__(self, steps: Steps, has_optimizer: Callable[[], bool]) -> None:
         self.batches = 0  # since the last step
         self.went_on = False  # since the last update, in a way that needs no backward pass
         # Passes with no update between them. They are steps if none ever comes, as in a program
         # that changes the weights without an optimizer; None: one came.
         self.alone: list[Step] | None = []
         self._expects_optimizer = True
-        self._steps = steps
+        self._steps, self._has_optimizer = steps, has_optimizer
         self._step: Step | None = None  # the last one, which another update may extend
         self._published: Step | None = None  # that step as it was written, if it was
         self._updated: set[int] = set()  # optimizers, in this step
@@ -53,7 +57,9 @@ class Updates:
     def add_alone(self, step: Step) -> None:
         assert self.alone is not None
         self.alone.append(step)
-        if len(self.alone) >= ACCUMULATED or not self._expects_optimizer:
+        if not self._expects_optimizer or len(self.alone) >= ACCUMULATED or (
+                len(self.alone) >= SET_UP_PASSES and step.end - self.alone[0].end >= SET_UP_SECONDS
+                and not self._has_optimizer()):
             self._write_alone()
 
     def include_alone(self, step: Step) -> bool:
