@@ -22,8 +22,26 @@ class WorkOverTime {
     }
   }
 
+  /// Makes the only process stand for `all`, as long as all of them trained. One that died or
+  /// stopped early must not shift the earlier scores.
+  void stand_for(const WorkOverTime& all) {
+    const std::vector<Done>& own = processes_.front();
+    if (own.empty()) return;
+    const base::Seconds half_a_step = (own.back().at - own.front().at) / own.back().steps / 2;
+    base::Seconds end = own.back().at;
+    double most_steps = 0;
+    for (const std::vector<Done>& done : all.processes_) {
+      if (done.empty()) continue;
+      end = std::min(end, done.back().at);
+      most_steps = std::max(most_steps, done.back().steps);
+    }
+    const double common = all.done_by(end + half_a_step).samples;
+    const double own_part = common > 0 ? done_by(end + half_a_step).samples / common : 0;
+    whole_ = {.steps = most_steps, .samples = own_part * all.done_by(all_time.end).samples};
+  }
+
   void set_shares(base::Seconds moment, AttemptScore& score) const {
-    const Done part = done_by(moment), all = done_by(all_time.end);
+    const Done part = done_by(moment), all = whole_.value_or(done_by(all_time.end));
     score.share_of_steps = all.steps > 0 ? part.steps / all.steps : 0;
     score.share_of_samples = all.samples > 0 ? part.samples / all.samples : score.share_of_steps;
   }
@@ -50,20 +68,21 @@ class WorkOverTime {
   }
 
   std::vector<std::vector<Done>> processes_;
+  std::optional<Done> whole_;  ///< what the shares refer to, if not the processes' own sum
 };
 
 /// The trainer's ranks all pause for an evaluation. In a program, the others may be a step ahead of
 /// the `reporter` or behind it, so it stands for all. If it does not train, the first rank does.
 WorkOverTime work_seen_by(std::optional<int> reporter, const RecordRows& rows, const Run& run) {
-  WorkOverTime work;
-  if (!run.training) return work;
-  std::span<const Rank> ranks = run.training->ranks;
-  if (reporter) {
-    const auto own = std::ranges::find(ranks, *reporter, &Rank::rank);
-    ranks = {own == ranks.end() ? ranks.begin() : own, 1};
-  }
-  for (const Rank& rank : ranks) work.add(rows.of(rank));
-  return work;
+  WorkOverTime all, own;
+  if (!run.training) return all;
+  const std::vector<Rank>& ranks = run.training->ranks;
+  for (const Rank& rank : ranks) all.add(rows.of(rank));
+  if (!reporter) return all;
+  const auto found = std::ranges::find(ranks, *reporter, &Rank::rank);
+  own.add(rows.of(found == ranks.end() ? ranks.front() : *found));
+  own.stand_for(all);
+  return own;
 }
 
 AttemptScore score_in(const store::Epoch& row) {

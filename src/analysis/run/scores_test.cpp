@@ -37,6 +37,19 @@ measure::MadeUpNode node_of_rank(int rank, std::vector<store::Epoch> scores) {
   return node;
 }
 
+TEST(Scores, KeepTheirWorkIfARankEndsEarly) {
+  for (const std::size_t ending : {0, 1}) {
+    const store::TemporaryFolder folder;
+    std::vector nodes = {node_of_rank(0, {reported(7.005, 0, "loss", 3)}), node_of_rank(1, {})};
+    nodes[ending].steps.erase(nodes[ending].steps.begin() + 600, nodes[ending].steps.end());
+    const std::vector files = {measure::made_record(folder, nodes[0]),
+                               measure::made_record(folder, nodes[1])};
+    const Scores scores = load_run(measure::join_records(files, folder.path())).job.scores();
+    EXPECT_THAT(curve_of(scores.at(0), WorkUnit::step), ElementsAre(Pair(200, 3)));
+    EXPECT_THAT(curve_of(scores.at(0), WorkUnit::sample), ElementsAre(Pair(1600, 3)));
+  }
+}
+
 TEST(Scores, OfSeveralNodesAreThoseOfTheLowestRankWithTheWorkOfAll) {
   const store::TemporaryFolder folder;
   const std::vector files = {
