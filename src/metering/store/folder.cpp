@@ -257,7 +257,8 @@ NameInFile::NameInFile(std::string_view name) : text_(run_name_in(file_name("", 
 bool NameInFile::is_in(const path& file) const { return run_name_in(name_of(file)) == text_; }
 
 bool NameInFile::may_be_in(const path& file) const {
-  return is_in(file) ||
+  // A file that was renamed tells nothing.
+  return is_in(file) || start_in_name(file) <= 0 ||
          run_name_in(name_of(file)) == std::string_view(text_).substr(0, text_.find('+'));
 }
 

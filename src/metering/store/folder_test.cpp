@@ -126,6 +126,7 @@ TEST_F(Folder, TellsSimilarNamesApart) {
     EXPECT_TRUE(NameInFile(similar_names[i]).is_in(files[i]));
   }
   EXPECT_FALSE(NameInFile(similar_names[0]).may_be_in(files[1]));
+  EXPECT_TRUE(NameInFile(similar_names[0]).may_be_in("a-renamed-record.db"));
   EXPECT_THAT(said_of("my:run"), HasSubstr("there is no record 'my:run'"));
 }
 
