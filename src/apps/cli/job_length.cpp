@@ -19,7 +19,9 @@ run::JobLength job_length_in(const std::string& text) {
           llm::count_in(std::string(words.substr(0, words.size() - noun.size())), "--job-length"),
           unit};
   constexpr base::Seconds longest{1e10};
-  if (const auto time = terminal::parse_duration(words); time && *time <= longest)
+  // 5M may be a count as well as five minutes.
+  if (const auto time = terminal::parse_duration(words);
+      time && *time <= longest && !words.ends_with('M'))
     return {time->count(), {}};
   throw base::Error(base::Fault::usage,
                     fmt::format("--job-length {}: give a count with its unit, such as '2B tokens', "

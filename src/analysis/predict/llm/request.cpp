@@ -74,8 +74,9 @@ double count_in(const std::string& text, std::string_view flag, double thousand)
   const auto parsed = terminal::number_and_rest<double>(digits);
   const auto unit = parsed ? units.find(std::string(parsed->second)) : units.end();
   const double count = unit == units.end() ? 0 : parsed->first * unit->second;
-  // A fraction is refused, because 8.192 may mean 8192.
-  if (!(count >= 1 && count <= 1e18) || std::abs(count - std::round(count)) > 1e-9 * count)
+  // A fraction is refused, because 8.192 may mean 8192; so may 8.000 mean 8000.
+  if (!(count >= 1 && count <= 1e18) || digits.ends_with(".000") ||
+      std::abs(count - std::round(count)) > 1e-9 * count)
     throw base::Error(
         base::Fault::usage,
         fmt::format("{} {}: give a whole number from 1 to 1e18 without commas, such as "
