@@ -140,14 +140,15 @@ def name_means_repeats(bench: Bench) -> None:
 
 
 def stopped_samples(bench: Bench) -> None:
-    """torchrun exits with 1 after Ctrl-C, and `timeout` with 124."""
+    """After Ctrl-C, a program may exit with 0, torchrun with 1, and `timeout` with 124."""
     ended = "UPDATE setting SET value = '{}' WHERE key = 'status';".format
     program(bench, "before", padding=0.75, number=0)
     program(bench, "before", padding=0.75, number=1, change=ended(1))
     for seed, steps in enumerate((6, 14, 10)):
-        program(bench, "before", padding=0.5, steps=steps, seed=seed, number=10 + seed, change=ended(1),
+        program(bench, "before", padding=0.5, steps=steps, seed=seed, number=10 + seed, change=ended(seed % 2),
                 settings={"interrupted": "true"})
         program(bench, "after", steps=2 * steps, seed=seed, number=20 + seed, change=ended(124))
+    program(bench, "after", number=30, change=ended(124) + "DELETE FROM step; DELETE FROM phase;")
     verdict = bench.report("before", "after")[0]["verdict"]
     assert (verdict["result"], verdict["first"]["runs"], verdict["second"]["runs"]) == ("less", 3, 3)
     assert abs(verdict["energy"]["change_percent"] + 50) < 1, verdict
@@ -155,6 +156,9 @@ def stopped_samples(bench: Bench) -> None:
     assert told["status"] == 0 and told["verdict"]["energy"] == verdict["energy"]
     assert compared(bench, "after", "before", "--fail-if", "joules_for_equal_work>+3%")["status"] == 1
     assert compared(bench, "before", "after", "--fail-if", "energy_joules>+3%")["status"] == 7
+    program(bench, "after", number=40, change=ended(1))
+    status, _, errors = bench.run("runs", "compare", "before", "after")
+    assert status == 2 and "4 runs: left out, because the last run of this name has not finished" in errors, errors
 
 
 def whole_job(bench: Bench) -> None:
@@ -184,6 +188,7 @@ def whole_job(bench: Bench) -> None:
     job(bench, "images")
     (bench.folder / "table.csv").write_text("series,devices,device_hours,energy_kwh\na,2,1,1\n")
     for word, length, message in (("before", "2B", "with its unit"), ("before", "0 steps", "whole number"),
+                                  ("before", "5M", "with its unit"), ("before", "100.000 steps", "whole number"),
                                   ("before", "0.1s", "start and end"), ("images", "1k tokens", "no count of tokens"),
                                   ("table.csv", "1h", "needs one training")):
         for command in (("report", word), ("runs", "compare", word, word)):
@@ -212,6 +217,10 @@ def scores(bench: Bench) -> None:
     for limit, status in (("validation_loss>+5%", 1), ("validation_loss>+15%", 7), ("validation_loss>+30%", 0),
                           ("<q><-1%", 0), ("lost>+1%", 7), ("unknown>+1%", 7)):
         assert compared(bench, "before", "after", "--fail-if", f"score.{limit}")["status"] == status, limit
+
+    write_side(bench, "diverged", 1, scores={"validation_loss": "NULL"})
+    assert compared(bench, "before", "diverged", "--fail-if", "score.validation_loss > +1 %")["status"] == 1
+    assert "validation_loss" in bench.run("runs", "compare", "before", "after", "--fail-if", "score.Loss>+1%")[2]
 
     for name, shape, sentence in (
             ("between", {"epochs": 1, "steps": 25, "scores": {"validation_loss": "7"}},

@@ -40,8 +40,11 @@ std::optional<Finding> check_start_ups(const Run& run) {
                  .comes_once = count == 1};
 }
 
-/// A last attempt without any checkpoint is left out, because it may be a trial.
+/// A last attempt without any checkpoint is left out, because it may be a trial. So is a job's only
+/// attempt if it was stopped without a scheduler, as a sample is.
 std::optional<Finding> check_lost_work(const Run& run) {
+  if (run.was_stopped && run.job.attempts.size() == 1 && run.configuration.slurm_job.empty())
+    return {};
   Cost cost;
   std::int64_t steps = 0, deaths = 0, unsaved = 0;
   for (const Attempt& attempt : run.job.attempts) {

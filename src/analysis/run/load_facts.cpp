@@ -103,14 +103,13 @@ Import import_in(const store::Reader& record) {
   return imported;
 }
 
-/// A launcher such as torchrun answers a signal with the status of any failure.
+/// After a signal, a program may save and exit with 0, and torchrun exits with 1.
 bool was_stopped(const store::Reader& record, store::Standing standing) {
   constexpr int of_timeout = 124, of_signal = 128;
   const double status = number_setting(record, "status").value_or(0);
   return standing == store::Standing::stopped ||
-         (standing == store::Standing::failed &&
-          (record.setting("interrupted") || status == of_timeout || status == of_signal + SIGINT ||
-           status == of_signal + SIGTERM));
+         (!store::may_be_running(standing) && record.setting("interrupted")) ||
+         status == of_timeout || status == of_signal + SIGINT || status == of_signal + SIGTERM;
 }
 
 }  // namespace

@@ -160,7 +160,7 @@ std::string_view work_coverage_text(WorkUnit unit) {
 }
 
 std::string unit_cost_sentence(WorkUnit unit, const std::string& amount) {
-  return fmt::format("A {}{} took {}, with the pauses that recur.", noun_of(unit),
+  return fmt::format("A {}{} took {}, with recurring evaluations and checkpoints.", noun_of(unit),
                      unit == WorkUnit::token ? " without padding" : "", amount);
 }
 

@@ -1,6 +1,7 @@
 #include "apps/cli/runs_compare.h"
 
 #include <algorithm>
+#include <cmath>
 #include <filesystem>
 #include <iostream>
 #include <memory>
@@ -21,6 +22,7 @@
 #include "analysis/show/summary/told.h"
 #include "apps/cli/job_length.h"
 #include "base/error.h"
+#include "base/nearest.h"
 #include "base/shell.h"
 #include "base/text.h"
 #include "metering/store/folder.h"
@@ -56,7 +58,7 @@ struct ComparedSide {
 ComparedSide side_of(const std::string& records, const std::string& side,
                      std::vector<report::SimulatedRun>& simulated) {
   report::ReportInput input;
-  if (std::filesystem::exists(side))
+  if (std::error_code failed; std::filesystem::exists(side, failed))
     report::add_path(side, input);
   else
     report::add_named_runs(named_record(records, side), side, input);
@@ -67,7 +69,9 @@ ComparedSide side_of(const std::string& records, const std::string& side,
   for (const std::string& line : lines)
     std::cerr << fmt::format("parajoule: {}\n", terminal::shown(line));
   if (input.rows.empty())
-    throw base::Error(base::Fault::input, fmt::format("'{}' contains no runs", side));
+    throw base::Error(
+        base::Fault::input,
+        fmt::format("'{}' contains no runs{}", side, lines.empty() ? "" : " that can be compared"));
   simulated.insert(simulated.end(), input.simulated.begin(), input.simulated.end());
   std::vector<Point> points = report::distinct(report::grouped(input.rows));
   for (const Point& point : points)
@@ -136,6 +140,23 @@ struct ConditionAnswer {
   Comparison found;
   Judgement judgement;
 };
+
+/// A score that is no longer a number is beyond any limit.
+ConditionAnswer answer_on_score(const std::string& text, const report::Limit& limit,
+                                const run::Verdict& verdict) {
+  const std::string name = limit.quantity.substr(report::score_prefix.size());
+  std::vector<std::string_view> names;
+  for (const run::ScoreComparison& score : verdict.scores) names.push_back(score.name);
+  const auto score = std::ranges::find(verdict.scores, name, &run::ScoreComparison::name);
+  if (score == verdict.scores.end() && !names.empty())
+    std::cerr << fmt::format("parajoule: the two sides have no score '{}' in common{}\n",
+                             base::shown(name), base::without_controls(base::hint(name, names)));
+  const Comparison found = report::comparison_of_score(verdict, limit.quantity);
+  const bool has_diverged = score != verdict.scores.end() && score->work &&
+                            std::isfinite(score->sides[0].values.mean) &&
+                            !std::isfinite(score->sides[1].values.mean);
+  return {text, found, has_diverged ? Judgement::worse : report::judged(found, limit)};
+}
 
 /// All that the command prints.
 struct SidesCompared {
@@ -229,10 +250,10 @@ int compare(const CompareArguments& arguments) {
   if (verdict) all.push_back(report::comparison_of(verdict->found));
   for (std::size_t i = 0; i < asked.size(); ++i) {
     const auto known = std::ranges::find(all, asked[i].quantity, &Comparison::quantity);
-    Comparison found = known == all.end() ? Comparison{asked[i].quantity} : *known;
-    if (verdict && found.quantity.starts_with(report::score_prefix))
-      found = report::comparison_of_score(verdict->found, asked[i].quantity);
-    answers.push_back({limits[i], found, report::judged(found, asked[i])});
+    const Comparison found = known == all.end() ? Comparison{asked[i].quantity} : *known;
+    answers.push_back(verdict && found.quantity.starts_with(report::score_prefix)
+                          ? answer_on_score(limits[i], asked[i], verdict->found)
+                          : ConditionAnswer{limits[i], found, report::judged(found, asked[i])});
   }
   if (const Comparison& main = verdict ? all.back() : all.front(); asked.empty())
     answers.push_back({main.quantity, main, report::judged(main)});

@@ -14,6 +14,7 @@
 #include "base/error.h"
 #include "base/nearest.h"
 #include "base/parse.h"
+#include "base/text.h"
 
 namespace parajoule::report {
 namespace {
@@ -173,15 +174,17 @@ const std::vector<std::string_view>& compared_quantities() {
 Limit limit_of(std::string_view text) {
   const std::size_t at = text.find_last_of("<>");
   if (at == std::string_view::npos) refuse(text, "it has no > or <");
-  const std::string_view name = text.substr(0, at);
+  const std::string_view name = base::trimmed(text.substr(0, at));
   std::vector<std::string_view> known = compared_quantities();
   known.push_back(equal_work);
   if (!name.starts_with(score_prefix) && std::ranges::find(known, name) == known.end())
-    refuse(text, fmt::format("no quantity '{}'{}", name, base::hint(name, known)));
-  std::string_view number = text.substr(at + 1);
+    refuse(text, fmt::format("no quantity '{0}'{1}; a program's score is '{2}{0}'", name,
+                             base::hint(name, known), score_prefix));
+  std::string_view number = base::trimmed(text.substr(at + 1));
+  if (number.starts_with('=')) refuse(text, "a limit has > or <, without =");
   if (number.starts_with('+')) number.remove_prefix(1);
   const auto percent = base::take_number<double>(number);
-  if (!percent || number != "%" || !(*percent > -100) || !std::isfinite(*percent))
+  if (!percent || base::trimmed(number) != "%" || !(*percent > -100) || !std::isfinite(*percent))
     refuse(text, "the limit must be a percentage above -100 %");
   return {std::string(name), text[at] == '>', *percent};
 }
@@ -219,6 +222,13 @@ std::string change_text(const Comparison& comparison) {
                        *half_width > 0 ? terminal::decimals(*half_width, 2, 2) : 2);
   };
   if (!comparison.change_percent) return "-";
+  if (comparison.quantity == equal_work && comparison.half_width) {
+    // This interval is one of a logarithm, so its ends are not equally far away.
+    const int decimals =
+        *comparison.half_width > 0 ? terminal::decimals(*comparison.half_width, 2, 2) : 2;
+    return fmt::format("{0:+.{3}f} % ({1:+.{3}f} to {2:+.{3}f})", *comparison.change_percent,
+                       comparison.low, comparison.high, decimals);
+  }
   const std::string relative = text(*comparison.change_percent, comparison.half_width) + " %";
   if (!comparison.change_points) return relative;
   return fmt::format("{} points ({})",

@@ -50,6 +50,10 @@ std::vector<run::RunFacts> namesakes_of(const run::RunFacts& last, ReportInput& 
   return runs;
 }
 
+bool has_ended_well(const run::RunFacts& run) {
+  return run.standing == store::Standing::done || run.was_stopped;
+}
+
 void add_earlier_repeats(const run::RunFacts& last, ReportInput& input) {
   const std::vector<run::RunFacts> runs = namesakes_of(last, input);
   std::set<std::optional<std::string>> continued = {last.configuration.continues};
@@ -60,7 +64,10 @@ void add_earlier_repeats(const run::RunFacts& last, ReportInput& input) {
           : "left out, because it has not finished";
   for (const run::RunFacts& run : runs) {
     if (continued.contains(run.header.id)) continue;  // It counts in its job's last record.
-    if (last.was_stopped ? !run.was_stopped : run.standing != store::Standing::done)
+    if (!has_ended_well(last))
+      input.left_out["left out, because the last run of this name has not finished"].push_back(
+          record_name(run));
+    else if (run.was_stopped != last.was_stopped || !has_ended_well(run))
       input.left_out[other_ending].push_back(record_name(run));
     else if (command_of(run) != command_of(last) || code_of(run) != code_of(last))
       input.left_out["left out, because the last run of this name has another command or code"]
@@ -80,9 +87,7 @@ void add_named_runs(const std::filesystem::path& latest, const std::string& word
   } catch (const base::Error& error) {
     if (error.fault == base::Fault::bug) throw;  // Otherwise `add_path` lists the cause.
   }
-  if (last && last->header.name == word && word != "last" &&
-      (last->standing == store::Standing::done || last->was_stopped))
-    add_earlier_repeats(*last, input);
+  if (last && last->header.name == word && word != "last") add_earlier_repeats(*last, input);
   add_path(latest, input);
 }
 

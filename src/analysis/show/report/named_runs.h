@@ -9,9 +9,9 @@
 
 namespace parajoule::report {
 
-/// Adds `latest`, which `word` has found. If that is its name and it has finished or was stopped,
-/// this also adds the earlier runs of the name with the same command, code and ending, and lists
-/// the others as left out.
+/// Adds `latest`, which `word` has found. If that is its name, this also adds the earlier runs of
+/// the name that had the same command and code, and finished or were stopped like it. It lists the
+/// others as left out.
 void add_named_runs(const std::filesystem::path& latest, const std::string& word,
                     ReportInput& input);
 

@@ -258,8 +258,13 @@ void leave_out_small_parts(Breakdown& all) {
   if (!names.empty()) all.notes.push_back(fmt::format("Below 0.1 %: {}.", list_text(names)));
 }
 
+/// All amounts end at the fourth digit of the first sum.
+int decimals_of(const Breakdown& all) {
+  return terminal::decimals(all.parts.back().amounts[0].mean / all.unit_size, 4);
+}
+
 Cell change_cell(const Breakdown::Part& part, const Breakdown& all) {
-  const int decimals = terminal::decimals(all.parts.back().amounts[0].mean / all.unit_size, 4);
+  const int decimals = decimals_of(all);
   const double digit = std::pow(10.0, -decimals), scale = digit * all.unit_size;
   const double change = std::round((part.amounts[1].mean - part.amounts[0].mean) / scale) * digit;
   Cell cell{change == 0 ? "0" : fmt::format("{:+.{}f}", change, decimals)};
@@ -283,7 +288,7 @@ Table breakdown_table(Breakdown all, const std::vector<Version>& versions) {
   for (const Breakdown::Part& part : all.parts) {
     std::vector<Cell> row = {{part.name}};
     for (const Sample& amount : part.amounts) {
-      row.push_back({terminal::rounded(amount.mean / all.unit_size)});
+      row.push_back({fmt::format("{:.{}f}", amount.mean / all.unit_size, decimals_of(all))});
       if (!part.colour.empty()) row.back().bar = Bar{amount.mean / longest, part.colour};
     }
     row.push_back(is_pair ? change_cell(part, all)
@@ -328,7 +333,8 @@ void add_overview(const Request& request, Page& page) {
     if (!version.first->is_command() && version.first->job.missing)
       doubts.push_back(run::missing_record_text(version.first->job));
     if (version.first->failure) doubts.push_back("the run " + *version.first->failure);
-    if (version.point.is_incomplete && version.first->standing != store::Standing::done)
+    if (version.point.is_incomplete &&
+        (version.first->standing != store::Standing::done || version.first->was_stopped))
       doubts.emplace_back("the numbers cover only a part of the job");
     for (const std::string& doubt : doubts)
       page.not_supported.push_back(

@@ -313,12 +313,14 @@ bool is_left_out(const run::RunFacts& record, ReportInput& input) {
     input.logs[who] = log_of(record, imported->length);
   const run::Configuration& configuration = record.configuration;
   std::string why;
-  if (standing != store::Standing::done) {
+  if (standing != store::Standing::done || record.was_stopped) {
     input.running += standing == store::Standing::running;
     if (record.is_of_trainer())
       input.unfinished[who] =
           configuration.method.empty() ? record.header.name : configuration.method;
-    why = fmt::format("{}, so it is left out", store::word_for(standing));
+    why = fmt::format("{}, so it is left out", record.is_command() && record.was_stopped
+                                                   ? "interrupted"
+                                                   : store::word_for(standing));
     if (is_ours(record)) {
       input.incomplete_records.emplace(record.header.id, record.file);
       why += " of means and comparisons";
@@ -434,12 +436,25 @@ void keep_run(ReportedRun run, ReportInput& input, const std::string& mark = "")
 }
 
 std::string why_incomplete(const run::Run& run) {
-  if (run.standing == store::Standing::done) return "resumed";
+  if (run.standing == store::Standing::done && !run.was_stopped) return "resumed";
   if (run.simulation && run.has_diverged) return "diverged";
   if (store::may_be_running(run.standing)) return std::string(store::word_for(run.standing));
   return run.standing == store::Standing::failed && !run.command.signal && !run.was_stopped
              ? "failed"
              : "interrupted";
+}
+
+/// A training's repeat without steps leaves its version without a verdict.
+void list_runs_without_steps(ReportInput& input) {
+  if (input.commands.empty()) return;  // The trainer's records without steps are listed as damaged.
+  std::set<std::string> trained;
+  for (const RunDigest& run : input.digests)
+    if (run.work) trained.insert(run.run.name);
+  for (const RunDigest& run : input.digests)
+    if (!run.work && trained.contains(run.run.name))
+      input.missing.push_back(fmt::format(
+          "run {}: it has no steps, unlike others of its name, so their work is not compared",
+          run.run.text()));
 }
 
 /// A long training is sampled by stopping it.
@@ -539,6 +554,13 @@ void add_record(const fs::path& file, ReportInput& input) {
 
 void add_incomplete_runs(ReportInput& input) {
   read_incomplete_runs(input);
+  std::set<std::string> sampled;
+  for (const RunDigest& run : input.incomplete)
+    if (is_sample(run)) sampled.insert(run.run.name);
+  // A run that was stopped before its first step stays among those left out.
+  std::erase_if(input.incomplete, [&](const RunDigest& run) {
+    return run.was_stopped && run.steps <= 0 && sampled.contains(run.run.name);
+  });
   const bool are_versions = has_incomplete_version(input);
   if (input.rows.empty() || are_versions)
     give_rows_to_incomplete_runs(input, are_versions || input.incomplete.size() == 1);
@@ -571,6 +593,7 @@ void add_path(const fs::path& path, ReportInput& input) {
 }
 
 void complete(ReportInput& input) {
+  list_runs_without_steps(input);
   keep_rehearsals_apart(input);
   keep_one_label(input);
   keep_one_row_of_a_job(input);

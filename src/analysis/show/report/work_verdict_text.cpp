@@ -39,6 +39,13 @@ bool shows_a_difference(const run::Change& change) {
   return change.interval ? change.excludes_zero() : change.percent != 0;
 }
 
+/// Whether the interval includes both no change and a notable one.
+bool is_too_wide(const run::Change& change) {
+  constexpr double notable_percent = 5;
+  return change.interval && !change.excludes_zero() &&
+         std::max(-change.interval->low, change.interval->high) > notable_percent;
+}
+
 std::string first_sentence(const WorkVerdict& verdict) {
   const auto& [first, second] = verdict.names;
   const run::Change& energy = verdict.found.energy;
@@ -46,7 +53,10 @@ std::string first_sentence(const WorkVerdict& verdict) {
   const std::string work = job ? run::work_text(verdict.found.unit, *job) : "equal work";
   const std::string_view took = job ? "would take" : "took";
   if (energy.interval && !energy.excludes_zero())
-    return fmt::format("No difference in energy for {}: {} {} {} than {}.", work, second, took,
+    return fmt::format("{} for {}: {} {} {} than {}.",
+                       is_too_wide(energy) ? "These runs cannot tell which takes less energy"
+                                           : "No difference in energy",
+                       work, second, took,
                        either_way_text(energy.interval->low, energy.interval->high), first);
   return fmt::format("{} {} {} than {}{} for {}.", second, took, amount_of_change(energy, "energy"),
                      first, bounds_of_change(energy), work);
@@ -55,6 +65,10 @@ std::string first_sentence(const WorkVerdict& verdict) {
 /// Returns "2.60 mJ instead of 5.70 mJ", in one unit.
 std::string joules_instead_of(double first, double second) {
   const terminal::Prefix prefix = terminal::prefix_of(std::max(first, second));
+  if (terminal::three_digits(first / prefix.factor) ==
+      terminal::three_digits(second / prefix.factor))
+    return fmt::format("{} {}J in both", terminal::three_digits(first / prefix.factor),
+                       prefix.sign);
   return fmt::format("{0} {2}J instead of {1} {2}J", terminal::three_digits(second / prefix.factor),
                      terminal::three_digits(first / prefix.factor), prefix.sign);
 }
@@ -113,12 +127,12 @@ std::string interval_sentence(const WorkVerdict& verdict) {
   const std::string_view bias =
       found.has_bias ? ", and the uncertainty of energies on different hardware" : "";
   if (found.is_repeated())
-    return fmt::format("The 95 % interval covers the scatter between {}{}.",
+    return fmt::format("The 95 % interval covers the scatter between {}{}{}.",
                        found.runs[0] == found.runs[1]
                            ? fmt::format("{} runs of each", found.runs[0])
                            : fmt::format("{} runs of {} and {} of {}", found.runs[0],
                                          verdict.names[0], found.runs[1], verdict.names[1]),
-                       bias);
+                       bias, is_too_wide(found.energy) ? "; more runs would narrow it" : "");
   const std::string single =
       found.runs[0] == found.runs[1] ? "each" : verdict.names[found.runs[0] == 1 ? 0 : 1];
   if (!found.energy.interval)
@@ -135,7 +149,7 @@ std::string once_sentence(const WorkVerdict& verdict) {
                second = std::max(0.0, found.once[1].energy(found.label).value);
   if (std::max(first, second) <= 0) return {};
   std::string text =
-      fmt::format("What comes once, such as the start, is {}: {}.",
+      fmt::format("The start and other one-time costs are {}; they took {}.",
                   found.job_work ? "included" : "not counted", joules_instead_of(first, second));
   if (found.job_work || found.energy.percent >= 0 || !shows_a_difference(found.energy)) return text;
   const double break_even = (second - first) / (found.energy.first - found.energy.second);
@@ -151,8 +165,9 @@ std::string unseen_sentence(const WorkVerdict& verdict, const run::UnseenPause& 
   if (pause.is_left_out)
     return fmt::format("No {}s are counted, because {} was too short to see them recur: {}.", kind,
                        name, steps);
-  return fmt::format("No {} recurred in the {} of {}; if a longer job has any, it takes more.",
-                     kind, steps, name);
+  return fmt::format(
+      "No {} recurred in the {} of {}, so any in a longer job would add to its energy.", kind,
+      steps, name);
 }
 
 }  // namespace
@@ -170,7 +185,7 @@ std::string never_seen_sentence(const std::vector<run::Activity>& pauses) {
   for (const run::Activity pause : pauses) kinds.push_back(run::names_of(pause).title);
   if (kinds.empty()) return {};
   return fmt::format(
-      "No {} recurred in so short a sample; if the whole job has any, it takes more.",
+      "No {} recurred in so short a sample, so any in the whole job would add to its energy.",
       fmt::join(kinds, " or "));
 }
 
