@@ -338,6 +338,33 @@ class Ranks(Case):
         self.assertGreater(fast.times[WAITING] - slow.times[WAITING], STEPS * NAP / 2)
 
 
+class Hangs(unittest.TestCase):
+    def test_a_host_that_reads_a_result_waits_in_the_collective_of_its_gpu(self) -> None:
+        def reports() -> list[list[str]]:
+            """Returns the words of each rank's last one."""
+            texts = sorted(file.read_text()
+                           for file in pathlib.Path(os.environ["STANDIN"]).glob("*-torch-*"))
+            return [text.rpartition("F standstill ")[2].split("\n")[0].split() for text in texts]
+
+        def program() -> list[list[str]]:
+            train(Net(), batches=range(3))
+            found, end = [], time.monotonic() + standin.PATIENCE / 2
+            while dist.get_rank() == 1 and time.monotonic() < end and (
+                    [words[0] for words in found] != ["waits", "stands"]):
+                time.sleep(0.1)
+                found = reports()
+            loss = torch.ones(1).cuda()
+            dist.all_reduce(loss)
+            loss.item()
+            return found
+
+        waiting, late = recorded(program, 2)[1].result
+        lines = pathlib.Path(__file__).read_text().splitlines()
+        self.assertEqual((*waiting[:2], late[0]), ("waits", "all_reduce", "stands"))
+        self.assertIn("dist.all_reduce(loss)", lines[int(waiting[2].split(":")[-2]) - 1])
+        self.assertEqual(int(waiting[3].split("=")[1]), int(late[3].split("=")[1]) + 1)
+
+
 class Lines(unittest.TestCase):
     def test_only_the_line_that_runs_on_an_idle_gpu_is_blamed(self) -> None:
         """Each line takes at least NAP in each of four steps. Those of the last follow the loop."""

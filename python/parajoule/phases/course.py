@@ -283,6 +283,11 @@ class Course:
     def leave(self, at: float, kind: str) -> None:
         self.timeline.end(at, kind)
 
+    def waits(self) -> bool:
+        """Whether the last mark has begun a wait for other ranks."""
+        return self.timeline.kinds[-1:] in ([WAIT], [kinds.EXCHANGE]) or (
+            BACKWARD in self.timeline.kinds and self.timeline.last <= self._computed)
+
     def sample(self, at: float, sample: Sample) -> None:
         self.timeline.sample(sample)
 

@@ -26,6 +26,7 @@ from .returns import Returns
 from .sharing import Sharing
 from .spans import TOGETHER
 from .stacks import NO_SAMPLES, Sample, Stacks, can_sample
+from .standstill import Standstill
 from .table import Frame
 from .ticker import PERIOD, Ticker
 
@@ -125,6 +126,8 @@ class Recorder:
         self.due = now + TOGETHER
         self._course = Course(now - since, self._write, self._has_room)
         self.stacks = Stacks(self._course.table)
+        self._standstill = Standstill(self._course, self.stacks)
+        self._gpu_is_behind = False  # It has yet to pass a mark.
 
     def _before_fork(self) -> None:
         if self.ticker.stop_for_fork():
@@ -197,6 +200,7 @@ class Recorder:
             distributed = self._torch.distributed
             self._place = (distributed.get_rank(), distributed.get_world_size())
             self._course.steps.ranks = self._place[1]
+            self.facts["backend"] = distributed.get_backend()
         else:
             self._place = (os.environ.get("RANK", "0"), os.environ.get("WORLD_SIZE", "1"))
         # With --save-energy, the nodes of one torchrun find each other by this.
@@ -334,6 +338,7 @@ class Recorder:
         self._tell(passed=last)
         if self._works and last:
             self._profile_due = 0.0
+            self._standstill.end()
             self._course.finish(monotonic())
         elif self._works:
             self.peers = self.has_peers()
@@ -350,8 +355,10 @@ class Recorder:
         self._marks.extend((sample.at, ANY_THREAD, Course.sample, sample))
 
     def _tick(self) -> None:
-        """Within a pass, a sample can only show a wait for the GPU, or a search for anomalies."""
-        if self.trains and self._device is None and not self.conditions.anomaly_passes and (
+        """Within a pass, a sample can only show a wait for the GPU, or a search for anomalies.
+        Samples behind a GPU that hangs would pile up."""
+        if self._standstill.waits_for_gpu or self.trains and self._device is None and (
+                not self.conditions.anomaly_passes) and (
                 self.sharing.depth or self.thread in self.inside):
             self.stacks.sampled = monotonic()
         elif self._works:
@@ -406,6 +413,7 @@ class Recorder:
             marks, left = self._device.moments(list(marks), last, elapsed)
             if len(left) > MOST_MARKS:
                 marks, left = marks + self._device.moments(left, True, unreadable)[0], []
+            self._gpu_is_behind = bool(left)
             self._marks[:0] = [field for mark in left for field in mark]
         return marks
 
@@ -468,6 +476,8 @@ class Recorder:
         # A pipeline may try its model before it begins, or a GPU is added.
         notes, self._head = head if head != self._head else "", head
         self.facts["views"] = self._course.steps.views
+        self._standstill.look(self.thread, self._gpu_is_behind, not self._torch.version.hip)
+        self.facts["standstill"] = self._standstill.fact
         if self._course.timeline.ends_saved or "ends_saved" in self.facts:
             self.facts["ends_saved"] = int(self._course.timeline.ends_saved)
         for key, value in self.facts.copy().items():

@@ -178,6 +178,9 @@ class Stacks:
         own = next((place for place, (function, _) in enumerate(lines) if function.is_guard), 0)
         return Sample(now, seconds, _stack_of(lines[own:]))
 
+    def stack_of(self, thread: int) -> Stack:
+        return _stack_of(self._with_functions(_lines_of(thread)))
+
     def _with_functions(self, lines: list[tuple[CodeType, int]]) -> list[tuple[_Function, int]]:
         known = self._functions
         if len(known) > MOST_CACHED:

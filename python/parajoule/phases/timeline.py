@@ -126,6 +126,12 @@ class Timeline:
         if len(self._rows) - self._cuts[-1] > MOST_KEPT:
             self._add_up_unwritten()
 
+    def latest_marks(self) -> list[Mark]:
+        """Returns the marks of the last pieces of time, and then the innermost open one."""
+        marks = [row.span.within for row in self._rows[-MOST_PENDING:]]
+        marks += [mark for _, mark, _ in self._pending] + self._open[-1:]
+        return [mark for mark in marks if mark]
+
     def waited(self) -> float:
         """Returns the seconds of waiting for other ranks since the last call."""
         if not self._waits:
