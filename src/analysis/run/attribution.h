@@ -26,8 +26,8 @@ enum class Activity : std::uint8_t {
   wait_between_steps,
   wait_evaluation,
   wait_checkpoint,
-  wait_start,  ///< Another rank had not yet begun its first step.
-  wait_pipeline,
+  wait_start,     ///< Another rank had not yet begun its first step.
+  wait_pipeline,  ///< `PipelineLosses` has its causes.
   wait_unknown,
   update,
   evaluation,
@@ -67,7 +67,7 @@ inline constexpr auto activities = std::to_array<ActivityNames>({
     {Activity::wait_checkpoint, "wait_checkpoint", "waiting for a rank's checkpoint",
      waiting_phase},
     {Activity::wait_start, "wait_start", "waiting for a rank's start", waiting_phase},
-    {Activity::wait_pipeline, "wait_pipeline", "pipeline bubble", waiting_phase},
+    {Activity::wait_pipeline, "wait_pipeline", "waiting in the pipeline", waiting_phase},
     {Activity::wait_unknown, "wait_unknown", "waiting, cause unknown", waiting_phase},
     {Activity::update, "update", "update", "update"},
     {Activity::evaluation, "evaluation", "evaluation", "evaluation"},

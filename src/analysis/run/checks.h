@@ -26,6 +26,13 @@ inline std::string percent_text(double share) { return fmt::format("{:.0f} %", 1
 
 inline const Conditions& conditions_of(const Run& run) { return *run.training->conditions; }
 
+/// Whether the loop is long enough to be judged. A stall tells nothing of the steps.
+inline bool has_long_loop(const Training& training) {
+  const base::Seconds stalled =
+      training.whole[Activity::stall].time / double(training.ranks.size());
+  return training.loop() - stalled >= shortest_loop;
+}
+
 /// The compiler needs one more for dynamic shapes, and an evaluation needs both again.
 inline constexpr int usual_compilations = 4;
 

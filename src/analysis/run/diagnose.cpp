@@ -238,17 +238,47 @@ std::optional<Finding> check_network(const Run& run) {
   return finding;
 }
 
+/// Returns the cost of a pipeline's loss in each step, at the power of its waiting. A first step
+/// alone says nothing of a longer run.
+Cost cost_in_pipeline(const Training& training, Seconds loss) {
+  const Cost waited = training.whole[Activity::wait_pipeline];
+  if (waited.time <= Seconds(0) || most_of(training, &Rank::settled_steps) == 0) return {};
+  Seconds time{0};
+  for (const Rank& rank : training.ranks) time += loss * double(rank.steps);
+  return waited * (std::min(time, training.whole.sum(is_in_step).time) / waited.time);
+}
+
 std::optional<Finding> check_pipeline_bubble(const Run& run) {
   const Training& training = *run.training;
-  Finding finding = waiting_finding(run, Activity::wait_pipeline, "pipeline_bubble");
-  const auto slowest = training.slowest();
-  if (!slowest) return finding;
-  finding.evidence += "; " + pace_text(*slowest);
-  if (std::ranges::count(training.slow_ranks, slowest->rank, &SlowRank::rank) > 0) {
-    finding.ranks = {slowest->rank};
-    finding.remedy = remedy_for("slow replica", run, numbered("rank", finding.ranks));
-  }
-  return finding;
+  if (!training.pipeline) return {};
+  const Seconds bubble = training.pipeline->bubble;
+  return costing(
+      training, cost_in_pipeline(training, bubble),
+      {.cause = "pipeline_bubble",
+       .title = "pipeline bubble",
+       .evidence = fmt::format("even the busiest stage waited {} per step: for the pipeline to "
+                               "fill and drain, and for messages",
+                               terminal::step_time(bubble)),
+       .remedy = remedy_for("pipeline_bubble", run)});
+}
+
+std::optional<Finding> check_long_stage(const Run& run) {
+  const Training& training = *run.training;
+  if (!training.pipeline || training.pipeline->long_stages.empty()) return {};
+  const PipelineLosses& losses = *training.pipeline;
+  const std::string stages = numbered("stage", losses.long_stages);
+  Finding finding{.cause = "long_stage",
+                  .title = "long " + stages,
+                  .evidence = fmt::format("the longest stage computes {} per step, the others {}",
+                                          terminal::step_time(losses.longest),
+                                          terminal::step_time(losses.other_stages)),
+                  .remedy = remedy_for("long_stage", run, stages)};
+  for (const Rank& rank : training.ranks)
+    if (std::ranges::binary_search(losses.long_stages, rank.stage.value_or(0)))
+      finding.ranks.push_back(rank.rank);
+  if (finding.ranks.size() == losses.long_stages.size())
+    finding.evidence += "; without a replica, a slow device would look the same";
+  return costing(training, cost_in_pipeline(training, losses.unequal_stages), finding);
 }
 
 std::optional<Finding> check_unknown_wait(const Run& run) {
@@ -279,16 +309,22 @@ enum class Slowness : std::uint8_t { heat, power_limit, unexplained };
 
 /// Returns the slow ranks that compute longer than the others, whatever else delays them.
 std::vector<SlowRank> slow_at_computing(const Training& training) {
-  std::map<int, Seconds> computing;
-  for (const Rank& rank : training.ranks)
-    computing[rank.rank] = rank.whole.sum(is_compute).time / double(rank.steps);
-  std::map<int, Seconds> others = computing;
-  for (const SlowRank& slow : training.slow_ranks) others.erase(slow.rank);
-  Seconds usual{0};
-  for (const auto& [rank, time] : others) usual += time / double(others.size());
+  const auto computing = [](const Rank& rank) {
+    return rank.whole.sum(is_compute).time / double(rank.steps);
+  };
+  std::set<int> slow_ranks;
+  for (const SlowRank& slow : training.slow_ranks) slow_ranks.insert(slow.rank);
+  std::map<int, std::pair<Seconds, double>> others;  // the sum and their number, by stage
+  for (const Rank& rank : training.ranks) {
+    if (slow_ranks.contains(rank.rank)) continue;
+    others[rank.stage.value_or(0)].first += computing(rank);
+    ++others[rank.stage.value_or(0)].second;
+  }
   std::vector<SlowRank> ranks = training.slow_ranks;
   std::erase_if(ranks, [&](const SlowRank& slow) {
-    return !is_compute(slow.activity) && computing[slow.rank] - usual <= least_share * slow.step;
+    const Rank& rank = *std::ranges::find(training.ranks, slow.rank, &Rank::rank);
+    const auto [sum, count] = others[rank.stage.value_or(0)];
+    return !is_compute(slow.activity) && computing(rank) - sum / count <= least_share * slow.step;
   });
   return ranks;
 }
@@ -324,7 +360,8 @@ std::optional<Finding> straggler_finding(const Run& run, Slowness reason) {
   const std::vector<SlowRank>& slow_ranks = stragglers.at(reason);
   const Cost waited = training.whole[Activity::wait_slow_rank] *
                       recurring_part(training, {Activity::wait_slow_rank});
-  Cost cost = waited * (delay(slow_ranks.front()) / all_delays);
+  const double part = delay(slow_ranks.front()) / all_delays;
+  Cost cost = waited * part;
   const Seconds waited_by_each = waited.time / double(waiting_ranks);
   Finding finding{.cause = {}, .title = {}, .evidence = pace_text(slow_ranks.front())};
   for (const SlowRank& slow : slow_ranks) {
@@ -339,8 +376,12 @@ std::optional<Finding> straggler_finding(const Run& run, Slowness reason) {
   }
   std::ranges::sort(finding.ranks);
   const Seconds least = least_share * training.whole.sum(is_in_loop).time;
-  const Cost other_waits =
+  Cost other_waits =
       training.whole[Activity::wait_data] + training.whole[Activity::wait_between_steps];
+  if (const auto& losses = training.pipeline) {
+    cost = cost_in_pipeline(training, losses->slow_ranks) * part;
+    other_waits = cost_in_pipeline(training, losses->slow_ranks_if_balanced);
+  }
   if (cost.time > least || other_waits.time <= least) {
     finding = costing(training, cost, finding);
     limit_by_other_slow_ranks(training, finding);
@@ -383,7 +424,18 @@ std::optional<Finding> check_slow_rank(const Run& run) {
   return finding;
 }
 
+Finding uneven_batches_finding(const Run& run) {
+  const Seconds loss = run.training->pipeline->uneven_batches;
+  return costing(*run.training, cost_in_pipeline(*run.training, loss),
+                 {.cause = "uneven_steps",
+                  .title = "uneven batches",
+                  .evidence = fmt::format("a step waited {} for the batches with the most work",
+                                          terminal::step_time(loss)),
+                  .remedy = remedy_for("uneven batches", run)});
+}
+
 std::optional<Finding> check_uneven_steps(const Run& run) {
+  if (run.training->pipeline) return uneven_batches_finding(run);
   Finding finding = waiting_finding(run, Activity::wait_slow_rank, "uneven_steps");
   if (!stragglers_of(run).empty()) return {};
   finding.evidence += " for others that were still computing";
@@ -445,10 +497,11 @@ struct Check {
 
 /// A starving device is named also in a short trial, whose loop is mostly its evaluation.
 constexpr Check checks[] = {
-    {check_evaluation},    {check_checkpoint},     {check_data_wait, true, is_in_step},
-    {check_between_steps}, {check_network},        {check_pipeline_bubble},
-    {check_unknown_wait},  {check_slow_rank},      {check_uneven_steps},
-    {check_power_limit},   {check_hot_gpu, false}, {check_idle_gpus, false}};
+    {check_evaluation},      {check_checkpoint},   {check_data_wait, true, is_in_step},
+    {check_between_steps},   {check_network},      {check_pipeline_bubble},
+    {check_long_stage},      {check_unknown_wait}, {check_slow_rank},
+    {check_uneven_steps},    {check_power_limit},  {check_hot_gpu, false},
+    {check_idle_gpus, false}};
 
 double share_of_span(const Training& training, const Check& check, double share_of_loop) {
   return share_of_loop *
@@ -467,7 +520,7 @@ std::vector<Finding> diagnose(const Run& run, double least) {
   const bool has_phases =
       run.training && run.training->has_phases && run.training->loop() > Seconds(0);
   const bool is_observed = has_phases && run.training->conditions;
-  const bool has_shares = has_phases && !(is_observed && run.training->loop() < shortest_loop);
+  const bool has_shares = has_phases && (!is_observed || has_long_loop(*run.training));
   std::vector<Finding> findings = job_findings(run);
   for (Finding& finding : is_observed ? program_findings(run) : std::vector<Finding>())
     if (finding.share.value_or(1) > least) findings.push_back(std::move(finding));

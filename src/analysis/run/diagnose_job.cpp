@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "analysis/run/diagnose.h"
+#include "analysis/run/checks.h"
 #include "analysis/run/wording.h"
 #include "runs/terminal/numbers.h"
 
@@ -74,6 +74,31 @@ Stall longest_stall_of(const Job& job) {
   return longest;
 }
 
+std::string remedy_for_standstill(const Standstill& standstill, const Run& run) {
+  using enum Standstill::Cause;
+  const RankPlace& place = standstill.places.front();
+  const std::string ranks = numbered("rank", standstill.culprits);
+  if (standstill.cause == skipped || standstill.cause == alone)
+    return remedy_for("different collectives", run);
+  if (standstill.cause == pause) return remedy_for("long pause", run);
+  if (standstill.cause == late && place.frames.empty())
+    return remedy_for(place.state == RankState::ended ? "ended rank" : "silent rank", run, ranks);
+  if (place.state >= RankState::gpu) return remedy_for("all ranks wait", run);
+  if (standstill.cause == late || (standstill.places.size() == 1 && !place.frames.empty()))
+    return remedy_for("hang at a line", run, place.frames.back().place());
+  return remedy_for("hang", run);
+}
+
+void name_standstill(const Run& run, Finding& finding) {
+  if (!run.training || !run.training->standstill) return;
+  const Standstill& standstill = *run.training->standstill;
+  if (standstill_sentences(standstill).empty()) return;
+  finding.remedy = remedy_for_standstill(standstill, run);
+  if (standstill.culprits.empty()) return;
+  finding.ranks = standstill.culprits;
+  finding.title += ", " + culprit_text(standstill);
+}
+
 std::optional<Finding> check_stalls(const Run& run) {
   const Job& job = run.job;
   const auto hangs = std::ranges::count_if(
@@ -95,14 +120,16 @@ std::optional<Finding> check_stalls(const Run& run) {
   if (lasts)
     evidence.emplace_back(
         "the job stands still now, unless it is in its longest evaluation or checkpoint so far");
-  return Finding{.cause = "stall",
-                 .title = stalls + hangs > 1 ? fmt::format("stalls ({})", stalls + hangs) : "stall",
-                 .ranks = longest.ranks,
-                 .evidence = fmt::to_string(fmt::join(evidence, "; ")),
-                 .remedy = hangs > 0
-                               ? "find the rank that hangs, and shorten the collectives' timeout"
-                               : "look in the job's and the system's logs at that step",
-                 .saving = job.sum(&Attempt::stalled) + job.sum(&Attempt::hang)};
+  Finding finding{
+      .cause = "stall",
+      .title = stalls + hangs > 1 ? fmt::format("stalls ({})", stalls + hangs) : "stall",
+      .ranks = longest.ranks,
+      .evidence = fmt::to_string(fmt::join(evidence, "; ")),
+      .remedy = hangs > 0 ? remedy_for("hang", run)
+                          : "look in the job's and the system's logs at that step",
+      .saving = job.sum(&Attempt::stalled) + job.sum(&Attempt::hang)};
+  name_standstill(run, finding);
+  return finding;
 }
 
 }  // namespace

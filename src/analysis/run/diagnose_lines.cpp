@@ -74,12 +74,12 @@ std::optional<std::string> places_with(const std::vector<CallSite>& lines, Secon
 std::vector<Finding> further_line_findings(const Run& run) {
   const std::vector<CallSite> lines = lines_of(*run.training, Activity::between_steps);
   std::vector<Finding> findings;
-  for (std::size_t i = 1; i < lines.size() && run.training->loop() >= shortest_loop; ++i)
+  for (std::size_t i = 1; i < lines.size() && has_long_loop(*run.training); ++i)
     if (is_notable(lines[i], *run.training))
       findings.push_back(line_finding(run, lines[i], lines[i].cost));
   for (const CallSite& site : lines_of(*run.training, Activity::forward))
     if (site.evidence == Evidence::preprocesses && is_notable(site, *run.training) &&
-        run.training->loop() >= shortest_loop) {
+        has_long_loop(*run.training)) {
       Finding& finding = findings.emplace_back(line_finding(run, site, site.cost));
       finding.cause = "preprocessing";
       finding.title = "preprocessing at " + site.name();

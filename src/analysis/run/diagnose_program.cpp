@@ -75,7 +75,7 @@ std::optional<Finding> check_recompilation(const Run& run) {
 /// Activation checkpointing buys memory, so it can go only where that is plentiful.
 std::optional<Finding> check_recomputation(const Run& run) {
   const Conditions& conditions = conditions_of(run);
-  if (conditions.recomputation_share <= 0 || run.training->loop() < shortest_loop) return {};
+  if (conditions.recomputation_share <= 0 || !has_long_loop(*run.training)) return {};
   const std::vector<double>& host = conditions.host_memory.bytes;
   const double used =
       conditions.on_gpus ? conditions.gpu_peak_bytes : (host.empty() ? 0 : host.back());
@@ -124,7 +124,8 @@ std::optional<Finding> check_threads(const Run& run) {
       .assumed_share = usual_share_of_a_wrong_setting};
 }
 
-/// Returns the mean share of the loop in which a kernel ran, if the loop was long enough to tell.
+/// Returns the mean share of the loop in which a kernel computed, if the loop was long enough to
+/// tell. A GPU counts as busy while NCCL's kernels wait for other ranks, but that is no work.
 std::optional<double> gpu_utilisation(const Run& run) {
   constexpr Seconds shortest{5};  // It is read once a second.
   const auto gpus = run.gpus([](const Gpu& gpu) { return !gpu.ranks.empty() && gpu.utilisation; });
@@ -133,7 +134,12 @@ std::optional<double> gpu_utilisation(const Run& run) {
     return {};
   double sum = 0;
   for (const Gpu* gpu : gpus) sum += *gpu->utilisation;
-  return sum / double(gpus.size());
+  const Training& training = *run.training;
+  const Cost waited =
+      training.whole.sum([](Activity each) { return is_waiting(each) && is_in_step(each); });
+  const double busy = sum / double(gpus.size()), waiting = waited.time / time_in_loop(training);
+  // A GPU that was busy for less than the waiting cannot have spent it in kernels.
+  return training.setup.waits_in_kernels && waiting < busy ? busy - waiting : busy;
 }
 
 /// Returns the power that the model gives to all nodes without load.
@@ -189,7 +195,7 @@ std::optional<Finding> check_small_batches_on_cpus(const Run& run) {
   const double passes =
       conditions.passes_per_step * double(training.steps) * double(training.ranks.size());
   if (conditions.on_gpus || conditions.has_environments || training.is_pipeline || passes < 1 ||
-      training.samples <= 0 || training.loop() < shortest_loop)
+      training.samples <= 0 || !has_long_loop(training))
     return {};
   const Seconds pass = training.whole.sum(is_compute).time / passes;
   // Several passes may train on one batch, as in a GAN, and L-BFGS may load each several times.
@@ -300,7 +306,7 @@ std::vector<Finding> program_findings(const Run& run) {
 std::string examined_text(const Run& run) {
   if (!run.training || !run.training->conditions) return {};
   const Conditions& conditions = conditions_of(run);
-  const bool has_time = run.training->loop() >= shortest_loop;
+  const bool has_time = has_long_loop(*run.training);
   const std::pair<bool, std::string_view> topics[] = {
       {has_time && conditions.loader, "loading"},
       {has_time, "pauses, logging"},

@@ -4,6 +4,7 @@
 #include <numeric>
 
 #include "analysis/run/loading.h"
+#include "analysis/run/pipeline.h"
 #include "metering/store/settings.h"
 
 namespace parajoule::run {
@@ -76,6 +77,8 @@ Attempt analyse_attempt(RecordRows& rows, Run& run, store::Standing standing) {
     attempt.processes.push_back(rank.process);
     ranks.push_back(&rows.of(rank).sums);
   }
+  if (training.whole.has(Activity::wait_pipeline))
+    training.pipeline = pipeline_losses(ranks, training);
   const bool ends_saved = std::ranges::any_of(
       rows.program, [](const auto& rank) { return rank.fact("ends_saved") == "1"; });
   add_start_up_and_unsaved_work(ranks, run, ends_saved, attempt);
@@ -144,10 +147,11 @@ void add_later_training(Training later, bool is_longest, Training& whole) {
   whole.steps += later.steps;
   for (const auto count : {&Training::samples, &Training::tokens})
     whole.*count = whole.*count > 0 && later.*count > 0 ? whole.*count + later.*count : 0;
+  if (later.standstill) whole.standstill = later.standstill;
   if (!is_longest) return;
   whole.doubt = later.doubt;
   whole.slow_ranks = later.slow_ranks;
-  whole.slowest_stage = later.slowest_stage;
+  whole.pipeline = later.pipeline;
   whole.steady = later.steady;
   whole.conditions = later.conditions;
   whole.utilisation = later.utilisation;

@@ -5,6 +5,7 @@
 
 #include "analysis/run/block_waits.h"
 #include "analysis/run/loading.h"
+#include "analysis/run/pipeline.h"
 #include "analysis/run/slow_ranks.h"
 
 namespace parajoule::run {
@@ -196,7 +197,9 @@ void explain_each_step(const RecordRows& rows, const Training& training,
   for (std::size_t number = 0; number < together; ++number) {
     for (std::size_t i = 0; i < ranks.size(); ++i) step[i] = ranks[i].times[number];
     const auto take = [&](std::size_t rank, Wait wait) { waits[rank].add(number, wait); };
-    if (block_fold)
+    if (training.is_pipeline)
+      divide_pipeline_waits(step, take);
+    else if (block_fold)
       block_fold->add(step, number < blocks.size() ? blocks[number].steps : 0, take);
     else
       fold.add(step, take);
@@ -223,10 +226,7 @@ std::vector<RankWaits> explain_waits(const RecordRows& rows, std::span<const Ran
                                      const Run& run) {
   std::vector<RankWaits> waits(ranks.size());
   for (std::size_t i = 0; i < ranks.size(); ++i) waits[i].for_pauses.resize(ranks[i].times.size());
-  if (run.training->is_pipeline)
-    for (std::size_t i = 0; i < ranks.size(); ++i)
-      waits[i].add(0, {Activity::wait_pipeline, ranks[i].waited_in_phases});
-  else if (ranks_keep_in_step(*run.training) && rows.record.setting("load_balancing") != "dynamic")
+  if (ranks_keep_in_step(*run.training) && rows.record.setting("load_balancing") != "dynamic")
     explain_each_step(rows, *run.training, ranks, waits);
   else if (!run.is_command())
     explain_whole_run(ranks, waits);

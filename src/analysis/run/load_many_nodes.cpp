@@ -246,6 +246,24 @@ void ManyNodes::add_paces(Run& run) const {
     run.paces.push_back({rank.rank, node_numbers_[std::size_t(rank.node)], sum_of(rank).own_step});
 }
 
+/// The sample shows when the job stood still, but its culprit may be any rank.
+void ManyNodes::add_standstill(Run& run) const {
+  if (!run.training || !run.training->standstill) return;
+  Standstill& standstill = *run.training->standstill;
+  const std::vector<Attempt>& attempts = run.job.attempts;
+  const auto own = std::ranges::find_if(
+      attempts, [&](const Attempt& attempt) { return attempt.span.end >= standstill.span.end; });
+  const auto placed = ranks_of(int(own - attempts.begin()));
+  std::vector<TrainingRank> ranks(placed.begin(), placed.end());
+  for (TrainingRank& rank : ranks) {
+    const measure::PartFacts& part = parts_[std::size_t(rank.node)];
+    rank.facts = part.ranks[place_in_part(part, rank)].facts;
+    rank.stage = part.ranks[place_in_part(part, rank)].stage;
+    rank.node = node_numbers_[std::size_t(rank.node)];
+  }
+  standstill = load_standstill(ranks, run, standstill.span, standstill.threshold);
+}
+
 std::optional<Run> ManyNodes::run_of_sample(const store::Reader& record,
                                             std::span<const std::size_t> sample, Basis basis) {
   Run run{};
@@ -261,6 +279,7 @@ std::optional<Run> ManyNodes::run_of_sample(const store::Reader& record,
   run.sample->has_regions = !std::exchange(run.regions, {}).empty();
   if (!count_all_ranks(run)) return {};
   add_paces(run);
+  add_standstill(run);
   add_warnings(run);
   run.job.records = {job_record_of(run)};
   if (run.training) run.whole.ranks = int(run.training->rank_count());

@@ -48,6 +48,7 @@ class ManyNodes {
   void add_other_nodes(std::span<const std::size_t> sample, Run& run);
   void add_warnings(Run& run) const;
   void add_paces(Run& run) const;
+  void add_standstill(Run& run) const;
   bool count_all_ranks(Run& run) const;
   std::optional<Run> run_of_sample(const store::Reader& record, std::span<const std::size_t> sample,
                                    Basis basis);

@@ -156,8 +156,9 @@ constexpr std::array<std::string_view, 7> on_sharing = {
 
 void keep_ranks(const RecordRows& rows, NodeSum& sum) {
   for (measure::TrainingRank& rank : sum.part.ranks) {
-    std::erase_if(rank.facts,
-                  [](const auto& fact) { return std::ranges::count(on_sharing, fact.first) == 0; });
+    std::erase_if(rank.facts, [](const auto& fact) {
+      return std::ranges::count(on_sharing, fact.first) == 0 && fact.first != standstill_fact;
+    });
     const ProcessRows& own = rows.processes.at(rank.process);
     rank.stepped.reset();
     if (!own.steps.empty()) rank.stepped = {own.steps.front().seconds, own.steps.back().seconds};

@@ -32,15 +32,6 @@ std::optional<double> amount_in(std::string_view text, double most = 1e15) {
 
 int count_in(std::string_view text) { return int(amount_in(text, 1e9).value_or(0)); }
 
-/// Reads `file:line:function`.
-std::optional<Frame> frame_in(std::string_view word) {
-  const std::size_t first = word.find(':'), last = word.rfind(':');
-  if (first == last) return {};
-  return Frame{lines::decoded(word.substr(0, first)),
-               count_in(word.substr(first + 1, last - first - 1)),
-               lines::decoded(word.substr(last + 1))};
-}
-
 /// Reads `<seconds> <phase> <frame>...`.
 std::optional<SampledStack> stack_in(std::string_view text) {
   constexpr std::size_t most_words = 32;
@@ -226,6 +217,14 @@ Conditions conditions_of(Ranks ranks, const Training& training) {
 }
 
 }  // namespace
+
+std::optional<Frame> frame_in(std::string_view word) {
+  const std::size_t first = word.find(':'), last = word.rfind(':');
+  if (first == last) return {};
+  return Frame{lines::decoded(word.substr(0, first)),
+               count_in(word.substr(first + 1, last - first - 1)),
+               lines::decoded(word.substr(last + 1))};
+}
 
 void load_program(const RecordRows& rows, Training& training) {
   for (std::size_t i = 0; i < rows.program.size(); ++i)

@@ -54,6 +54,10 @@ std::string_view framework_of(std::span<const measure::TrainingRank> ranks) {
 Training program_training(const RecordRows& rows, std::span<const store::Node> nodes) {
   Training training{.ranks = {}, .doubt = doubt_about(rows.program)};
   training.setup.framework = framework_of(rows.program);
+  training.setup.waits_in_kernels = std::ranges::none_of(rows.program, [](const auto& rank) {
+    return rank.fact("backend") == "gloo" || rank.fact("backend") == "mpi" ||
+           rank.fact("library") == "parajoule";
+  });
   bool lacks_samples = false, lacks_tokens = false;
   for (const measure::TrainingRank& told : rows.program) {
     Rank rank{.rank = told.rank,

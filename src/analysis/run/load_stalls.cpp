@@ -117,6 +117,20 @@ void set_hang_apart(energy::Span hang, bool is_summed, ProcessRows& rows) {
   if (is_summed) rows.summed.push_back({.block = rest, .joules = {}});
 }
 
+/// A job that dies takes seconds to end, so a hang that its death has cut short needs evidence: the
+/// ranks' reports, or a phase that has lasted for several steps.
+bool is_short_hang(energy::Span hang, std::span<ProcessRows* const> ranks, const RecordRows& rows) {
+  constexpr double least_steps = 3;
+  Seconds shortest{2}, last_phase = hang.begin;
+  for (const ProcessRows* rank : ranks) {
+    const ProcessSums& sums = rank->sums;
+    shortest = std::max({shortest, least_steps * sums.usual_step, 2 * sums.longest_pause});
+    last_phase = std::max(last_phase, sums.end.at);
+  }
+  return hang.length() > shortest &&
+         (last_phase - hang.begin > shortest || report_standstill(rows.program));
+}
+
 }  // namespace
 
 Seconds last_progress(const ProcessSums& sums) {
@@ -127,7 +141,7 @@ Seconds last_progress(const ProcessSums& sums) {
   return std::max(moment, sums.last_checkpoint.at);
 }
 
-void load_stalls(RecordRows& rows, const Run& run, Attempt& attempt) {
+void load_stalls(RecordRows& rows, Run& run, Attempt& attempt) {
   std::vector<ProcessRows*> ranks;
   for (const Rank& rank : run.training->ranks) ranks.push_back(&rows.processes.at(rank.process));
   set_long_steps_apart(ranks, rows.is_summed, run, attempt);
@@ -138,8 +152,11 @@ void load_stalls(RecordRows& rows, const Run& run, Attempt& attempt) {
     hang.begin = std::max(hang.begin, last_progress(rank->sums));
     threshold = std::max({threshold, rank->sums.stall_threshold(), 2 * rank->sums.longest_pause});
   }
-  if (attempt.has_finished() || hang.length() <= threshold) return;
+  const bool was_cut_short = attempt.has_died() && is_short_hang(hang, ranks, rows);
+  if (attempt.has_finished() || (hang.length() <= threshold && !was_cut_short)) return;
   attempt.hang = run.cost_within(hang);
+  if (!rows.program.empty())
+    run.training->standstill = load_standstill(rows.program, run, hang, threshold);
   for (ProcessRows* rank : ranks) set_hang_apart(hang, rows.is_summed, *rank);
 }
 

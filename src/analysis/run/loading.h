@@ -114,7 +114,17 @@ Recent load_recent(const store::Reader& record, const Run& run);           // lo
 // The rest needs a training.
 
 /// Finds the attempt's stalls, and makes phases of them. A long run has its phases only after this.
-void load_stalls(RecordRows& rows, const Run& run, Attempt& attempt);  // load_stalls.cpp
+void load_stalls(RecordRows& rows, Run& run, Attempt& attempt);  // load_stalls.cpp
+
+inline constexpr std::string_view standstill_fact = "standstill";
+/// Whether some ranks say that they stand still, and none that it is busy.
+bool report_standstill(std::span<const measure::TrainingRank> ranks);  // load_standstill.cpp
+/// `ranks` are all of one attempt, in their order.
+Standstill load_standstill(std::span<const measure::TrainingRank> ranks, const Run& run,
+                           energy::Span span, base::Seconds threshold);  // load_standstill.cpp
+/// Reads `file:line:function`.
+std::optional<Frame> frame_in(std::string_view word);  // load_program.cpp
+
 /// Returns the end of a rank's last step, with the evaluations and checkpoints after it.
 base::Seconds last_progress(const store::ProcessSums& sums);  // load_stalls.cpp
 

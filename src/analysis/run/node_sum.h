@@ -19,7 +19,8 @@ struct RankSum {
 };
 
 struct NodeSum {
-  /// Its ranks have only the facts that tell which of them share their samples.
+  /// Its ranks have only the facts that tell which of them share their samples, and where they
+  /// stand still.
   measure::PartFacts part = {};
   std::vector<RankSum> ranks = {};  ///< one for each of `part.ranks`
   /// It has no series or curves, and of its sources only one for each device.

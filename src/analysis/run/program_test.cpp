@@ -332,6 +332,20 @@ TEST(ProgramFindings, AnIdleGpuIsBlamedOnLaunchesOrOnTheLineThatWaits) {
   EXPECT_EQ(only_finding(program).cause, "float32");
 }
 
+TEST(ProgramFindings, TheKernelsOfNcclAreNoWork) {
+  MadeUpProgram program{
+      .step = {{"forward", 0.25}, {"backward", 0.4}, {"exposed_communication", 0.35}},
+      .steps = 20,
+      .ranks = 2,
+      .gpu_utilisation = 0.65};
+  const std::vector<Finding> findings = diagnose(run_of(program));
+  const auto gaps = std::ranges::find(findings, "small_batches", &Finding::cause);
+  ASSERT_NE(gaps, findings.end());
+  EXPECT_NEAR(*gaps->share, 0.35, 1e-3);
+  program.facts["backend"] = "gloo";
+  EXPECT_EQ(only_finding(program).cause, "network") << "gloo waits on the host";
+}
+
 TEST(ProgramFindings, TheGapsBetweenKernelsCostOnlyTheIdlePower) {
   const Finding finding = only_finding({.start_seconds = 50, .gpu_utilisation = 0.4});
   EXPECT_NEAR(finding.saving->measured.value / finding.saving->time.count(), 20, 1);

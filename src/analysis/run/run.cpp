@@ -27,7 +27,7 @@ std::optional<std::int64_t> Training::tokens_without_padding() const {
 }
 
 std::optional<SlowRank> Training::slowest() const {
-  return slowest_stage || slow_ranks.empty() ? slowest_stage : slow_ranks.front();
+  return slow_ranks.empty() ? std::nullopt : std::optional(slow_ranks.front());
 }
 
 base::Seconds Training::loop() const {

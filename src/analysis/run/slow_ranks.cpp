@@ -3,20 +3,26 @@
 // neighbouring steps share their disturbances. In a block, the rank is slow if it exceeds the mean
 // of the others by 5 % of a step. Chance must give any rank so many such blocks in fewer than 1 %
 // of the runs.
+//
+// A pipeline with fewer steps has other evidence: a long batch slows all stages of its replica, and
+// a slow device only one.
 
 #include "analysis/run/slow_ranks.h"
 
 #include <algorithm>
 #include <cmath>
+#include <functional>
 
 namespace parajoule::run {
 namespace {
 
 using base::Seconds;
 
+constexpr std::size_t fewest_blocks = 10;
+
 struct TimedRank {
   const Rank* rank;
-  std::span<const StepTimes> steps;  ///< without the first
+  std::span<const StepTimes> steps;  ///< without the first, unless it is the only one
 
   /// Returns the mean of `time` in one of so many equal `blocks` of the steps.
   Seconds mean(Seconds (*time)(const StepTimes&), std::size_t block, std::size_t blocks) const {
@@ -88,20 +94,10 @@ SlowRank compared_with(const TimedRank& slow, const MeanStep& others) {
       .batch_factor = step.samples > 0 && others.samples > 0 ? step.samples / others.samples : 1};
 }
 
-std::vector<SlowRank> slow_ranks_among(std::span<const TimedRank> ranks) {
-  constexpr std::size_t fewest_blocks = 10, most_blocks = 20;
-  constexpr double level = 0.01;
-  std::size_t blocks = most_blocks;
-  for (const TimedRank& rank : ranks) blocks = std::min(blocks, rank.steps.size());
-  if (ranks.size() < 2 || blocks < fewest_blocks) return {};
-  // A program may report waits that are longer than its steps.
-  for (const TimedRank& rank : ranks)
-    if (rank.mean(own_time, 0, 1) <= Seconds(0)) return {};
-  const std::vector<std::size_t> counts = slow_blocks(ranks, blocks);
+std::vector<SlowRank> compared_with_others(std::span<const TimedRank> ranks,
+                                           const std::function<bool(std::size_t place)>& is_slow) {
   std::vector<TimedRank> slow, others;
-  for (std::size_t i = 0; i < ranks.size(); ++i)
-    (chance_of_heads(counts[i], blocks) * double(ranks.size()) < level ? slow : others)
-        .push_back(ranks[i]);
+  for (std::size_t i = 0; i < ranks.size(); ++i) (is_slow(i) ? slow : others).push_back(ranks[i]);
   if (others.empty()) return {};
   const MeanStep usual(others);
   std::vector<SlowRank> found;
@@ -110,21 +106,87 @@ std::vector<SlowRank> slow_ranks_among(std::span<const TimedRank> ranks) {
   return found;
 }
 
+std::vector<SlowRank> slow_ranks_among(std::span<const TimedRank> ranks) {
+  constexpr std::size_t most_blocks = 20;
+  constexpr double level = 0.01;
+  std::size_t blocks = most_blocks;
+  for (const TimedRank& rank : ranks) blocks = std::min(blocks, rank.steps.size());
+  if (ranks.size() < 2 || blocks < fewest_blocks) return {};
+  // A program may report waits that are longer than its steps.
+  for (const TimedRank& rank : ranks)
+    if (rank.mean(own_time, 0, 1) <= Seconds(0)) return {};
+  const std::vector<std::size_t> counts = slow_blocks(ranks, blocks);
+  return compared_with_others(ranks, [&](std::size_t place) {
+    return chance_of_heads(counts[place], blocks) * double(ranks.size()) < level;
+  });
+}
+
+using TimedStages = std::map<int, std::vector<TimedRank>>;
+
+double lower_median(std::vector<double> values) {
+  const auto middle = values.begin() + (std::ssize(values) - 1) / 2;
+  std::ranges::nth_element(values, middle);
+  return *middle;
+}
+
+/// Returns by stage and replica how far a rank's step exceeds the median of its stage, as a share.
+std::vector<std::vector<double>> excesses_in(const TimedStages& stages, std::size_t step) {
+  std::vector<std::vector<double>> excesses;
+  for (const auto& [stage, replicas] : stages) {
+    std::vector<double>& times = excesses.emplace_back();
+    for (const TimedRank& rank : replicas) times.push_back(rank.steps[step].own().count());
+    const double usual = lower_median(times);
+    for (double& time : times) time = usual > 0 ? time / usual - 1 : 0;
+  }
+  return excesses;
+}
+
+bool stands_out_in_replica(std::span<const std::vector<double>> excesses, std::size_t stage,
+                           std::size_t replica) {
+  constexpr double least_excess = 0.1, least_ratio = 3;
+  std::vector<double> others;
+  for (std::size_t other = 0; other < excesses.size(); ++other)
+    if (other != stage) others.push_back(excesses[other][replica]);
+  return excesses[stage][replica] > std::max(least_excess, least_ratio * lower_median(others));
+}
+
+/// The n-th ranks of all stages are one replica, in whichever order a grid numbers its ranks.
+std::vector<SlowRank> slow_ranks_in_few_steps(const TimedStages& stages, std::size_t steps) {
+  const std::size_t replicas = stages.begin()->second.size();
+  if (stages.size() < 2 ||
+      std::ranges::any_of(stages, [&](const auto& each) { return each.second.size() != replicas; }))
+    return {};
+  std::vector<std::vector<std::vector<double>>> excesses;
+  for (std::size_t step = 0; step < steps; ++step) excesses.push_back(excesses_in(stages, step));
+  std::vector<SlowRank> found;
+  std::size_t place = 0;
+  const auto is_slow = [&](std::size_t replica) {
+    return std::ranges::all_of(
+        excesses, [&](const auto& step) { return stands_out_in_replica(step, place, replica); });
+  };
+  for (const auto& [stage, ranks] : stages) {
+    std::ranges::copy(compared_with_others(ranks, is_slow), std::back_inserter(found));
+    ++place;
+  }
+  return found;
+}
+
 }  // namespace
 
 void find_slow_ranks(std::span<const std::vector<StepTimes>> times, Training& training) {
-  std::vector<TimedRank> all;
-  std::map<int, std::vector<TimedRank>> stages;
+  TimedStages stages;
+  std::size_t steps = fewest_blocks;
   for (std::size_t i = 0; i < times.size(); ++i) {
-    all.push_back({&training.ranks[i], std::span(times[i]).subspan(1)});
-    stages[training.ranks[i].stage.value_or(0)].push_back(all.back());
+    const TimedRank rank{&training.ranks[i],
+                         std::span(times[i]).subspan(times[i].size() > 1 ? 1 : 0)};
+    stages[training.ranks[i].stage.value_or(0)].push_back(rank);
+    steps = std::min(steps, rank.steps.size());
   }
   for (const auto& [stage, replicas] : stages)
     for (const SlowRank& slow : slow_ranks_among(replicas)) training.slow_ranks.push_back(slow);
+  if (steps < fewest_blocks && !training.doubt)
+    training.slow_ranks = slow_ranks_in_few_steps(stages, steps);
   std::ranges::stable_sort(training.slow_ranks, std::greater(), &SlowRank::step);
-  if (!training.is_pipeline) return;
-  if (const std::vector<SlowRank> slow = slow_ranks_among(all); !slow.empty())
-    training.slowest_stage = std::ranges::max(slow, {}, &SlowRank::step);
 }
 
 }  // namespace parajoule::run

@@ -8,8 +8,8 @@
 
 namespace parajoule::run {
 
-/// Sets `slow_ranks` and `slowest_stage`. `times` has the steps of each rank, and the ranks must
-/// have their attributions.
+/// Sets `slow_ranks`. `times` has the steps of each rank, and the ranks must have their
+/// attributions.
 void find_slow_ranks(std::span<const std::vector<StepTimes>> times, Training& training);
 
 }  // namespace parajoule::run

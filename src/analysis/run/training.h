@@ -10,6 +10,7 @@
 
 #include "analysis/run/attribution.h"
 #include "analysis/run/program.h"
+#include "analysis/run/standstill.h"
 #include "metering/energy/account.h"
 
 namespace parajoule::run {
@@ -69,6 +70,15 @@ struct Stage {
   base::Joules bubble_energy = {};
 };
 
+/// By how much a mean step of a pipeline would be shorter without each cause alone.
+struct PipelineLosses {
+  base::Seconds bubble{0};  ///< Even the busiest stage waits so long, also for messages.
+  base::Seconds unequal_stages{0}, uneven_batches{0}, slow_ranks{0};
+  base::Seconds slow_ranks_if_balanced{0};  ///< A longer stage may hide a slow rank.
+  std::vector<int> long_stages = {};
+  base::Seconds longest{0}, other_stages{0};  ///< computing in a step
+};
+
 /// Consecutive steps of the rank with the most, without its pauses.
 struct StepGroup {
   std::int64_t last_step;  ///< from 1
@@ -106,6 +116,7 @@ struct Setup {
   /// "trainer" for `parajoule train`. For a program, it is how its ranks exchange activations
   /// ("tensor_parallel", "context_parallel", "activations"), else its library, else "pytorch".
   std::string framework = {};
+  bool waits_in_kernels = false;  ///< On GPUs, a program's waiting is spent in NCCL's kernels.
   // The rest is known only of the trainer.
   /// The share of the evaluated samples that are from the training set.
   double evaluated_training_share = 0;
@@ -134,7 +145,7 @@ struct Training {
 
   /// The slowest comes first. In a pipeline, only the replicas of a stage are compared.
   std::vector<SlowRank> slow_ranks = {};
-  std::optional<SlowRank> slowest_stage = {};  ///< compared with all ranks of a pipeline
+  std::optional<PipelineLosses> pipeline = {};  ///< It needs all ranks, and steps in common.
   std::vector<Rank> servers = {};
   std::vector<Rank> ranks_without_steps = {};  ///< They got no samples.
   std::vector<Stage> stages = {};
@@ -147,6 +158,7 @@ struct Training {
   Cost warm_up = {};
   std::vector<SampledStack> stacks = {};  ///< The longest comes first.
   std::optional<Conditions> conditions = {};
+  std::optional<Standstill> standstill = {};  ///< of the last attempt that has a `hang`
 
   std::size_t rank_count() const { return all_ranks > 0 ? std::size_t(all_ranks) : ranks.size(); }
   /// A mean step without pauses, compilation and warm-up: its wall time, and all ranks' energy.
@@ -156,7 +168,7 @@ struct Training {
   std::optional<Cost> token() const;
   /// It is estimated from a sample of the batches.
   std::optional<std::int64_t> tokens_without_padding() const;
-  /// The slowest stage of a pipeline, or else the slowest rank.
+  /// The first of `slow_ranks`.
   std::optional<SlowRank> slowest() const;
   /// The time of a mean rank from its first phase to its last.
   base::Seconds loop() const;

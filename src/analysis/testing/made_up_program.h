@@ -4,6 +4,7 @@
 // it.
 
 #include <cmath>
+#include <functional>
 #include <map>
 #include <string>
 #include <utility>
@@ -26,6 +27,11 @@ struct MadeUpProgram {
   int steps = 100, ranks = 1, samples = 32;
   double start_seconds = 0;
   double gpu_utilisation = 0;  ///< 0: It trains on processors.
+  int replicas = 0;            ///< So many consecutive ranks share a stage; 0: It has no pipeline.
+  int missing_ranks = 0;
+  std::function<Phases(int rank, int step)> step_of = {};  ///< instead of `step`
+  Phases last_phases = {};                                 ///< of a step that does not end
+  int status = 0;
 
   std::filesystem::path write(const std::filesystem::path& folder) const {
     store::Record record({.folder = folder,
@@ -42,16 +48,17 @@ struct MadeUpProgram {
     }
     for (const auto& setting : measure::settings_of(measure::command_span, 0, {}, end))
       record.add(setting);
-    record.add(store::Setting{"status", "0", "found"});
+    record.add(store::Setting{"status", fmt::to_string(status), "found"});
     record.finish(store::State::done);
     return record.path();
   }
 
   base::Seconds add_steps(store::Record& record, int rank) const {
-    const Phases& own_step = steps_of_ranks.contains(rank) ? steps_of_ranks.at(rank) : step;
+    Phases own_step = steps_of_ranks.contains(rank) ? steps_of_ranks.at(rank) : step;
     base::Seconds now{start_seconds};
     for (int number = 0; number < steps; ++number) {
       Phases phases = before_steps.contains(number) ? before_steps.at(number) : Phases();
+      if (step_of) own_step = step_of(rank, number);
       phases.insert(phases.end(), own_step.begin(), own_step.end());
       base::Seconds waited{0};
       for (const auto& [name, seconds] : phases) {
@@ -60,6 +67,10 @@ struct MadeUpProgram {
         now += base::Seconds(seconds);
       }
       record.add(store::Step{rank, number, now, samples, NAN, 0, waited});
+    }
+    for (const auto& [name, seconds] : last_phases) {
+      record.add(store::Phase{rank, name, now, now + base::Seconds(seconds)});
+      now += base::Seconds(seconds);
     }
     return now;
   }
@@ -97,7 +108,8 @@ struct MadeUpProgram {
           store::Setting{fmt::format("process.{}.{}", rank, key), fmt::to_string(value), "found"});
     };
     set("rank", rank);
-    set("ranks", ranks);
+    set("ranks", ranks + missing_ranks);
+    if (replicas > 0) set("stage", rank / replicas);
     set("tokens", 100 * samples * steps);
     auto all = facts;
     all.insert({{"passes", fmt::to_string(steps)},

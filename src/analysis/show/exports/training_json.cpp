@@ -75,17 +75,36 @@ json rank_json(const run::Run& run, const run::Rank& rank) {
           {"activities", activities_json(run, rank.whole)}};
 }
 
+json frames_json(const std::vector<run::Frame>& frames) {
+  json all = json::array();
+  for (const run::Frame& frame : frames)
+    all.push_back(
+        {{"file", frame.file}, {"line", count_or_null(frame.line)}, {"function", frame.function}});
+  return all;
+}
+
+json standstill_json(const std::optional<run::Standstill>& standstill) {
+  if (!standstill) return nullptr;
+  json places = json::array(), skipped;
+  for (const run::RankPlace& place : standstill->places)
+    places.push_back({{"ranks", place.ranks},
+                      {"state", run::key_of(place.state)},
+                      {"operation", place.operation.empty() ? json() : json(place.operation)},
+                      {"frames", frames_json(place.frames)}});
+  if (const auto& line = standstill->skipped)
+    skipped = {{"file", line->file}, {"line", line->line}};
+  return {{"seconds", standstill->span.length()},
+          {"culprits", standstill->culprits},
+          {"skipped", std::move(skipped)},
+          {"places", std::move(places)}};
+}
+
 json stacks_json(const run::Run& run) {
   json stacks = json::array();
   for (const run::SampledStack& stack : run.training->stacks) {
-    json frames = json::array();
-    for (const run::Frame& frame : stack.frames)
-      frames.push_back({{"file", frame.file},
-                        {"line", count_or_null(frame.line)},
-                        {"function", frame.function}});
     stacks.push_back(
         {{"activity", run::key_of_stack(stack.activity)},
-         {"frames", std::move(frames)},
+         {"frames", frames_json(stack.frames)},
          {"runs_per_step", stack.runs_per_step > 0 ? json(stack.runs_per_step) : json()},
          {"cost", cost_json(run, stack.cost)}});
   }
@@ -179,6 +198,7 @@ json training_json(const run::Run& run) {
           {"waiting", std::move(waiting)},
           {"activities", activities_json(run, training.whole)},
           {"ranks", std::move(ranks)},
+          {"standstill", standstill_json(training.standstill)},
           {"slowest_rank", slowest ? json(slowest->rank) : json()}};
 }
 

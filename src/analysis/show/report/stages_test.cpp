@@ -110,9 +110,9 @@ TEST_F(RecordedStages, AReportHasTheBubbleBesideARunWithoutOne) {
   EXPECT_EQ(std::get<Table>(page.sections.at(1).parts.at(0)).rows.size(), 3U);
 }
 
-TEST_F(RecordedStages, TheSummaryCallsWaitingTheBubble) {
+TEST_F(RecordedStages, TheSummaryHasTheWaitingInThePipeline) {
   const std::string text = summary::run_text(written().path(), terminal::Look::plain, 100);
-  EXPECT_THAT(text, testing::ContainsRegex("pipeline bubble +53.3 s +53.33 %"));
+  EXPECT_THAT(text, testing::ContainsRegex("waiting in the pipeline +53.3 s +53.33 %"));
   EXPECT_THAT(text, HasSubstr("37 % of the measured energy"));
   EXPECT_THAT(text, HasSubstr("Ranks on one node share its meters"));
 }

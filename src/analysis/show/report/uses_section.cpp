@@ -52,7 +52,7 @@ std::span<const Use> uses_of(bool is_pipeline) {
        {between_steps, wait_between_steps, stall, end, other_nodes},
        {"between_steps"},
        false},
-      {"pipeline bubble", "pipeline_bubble", {wait_pipeline}, {"pipeline_bubble"}}};
+      {"pipeline bubble", "pipeline_bubble", {wait_pipeline}, {"pipeline_bubble", "long_stage"}}};
   return std::span(all).first(all.size() - (is_pipeline ? 0 : 1));
 }
 

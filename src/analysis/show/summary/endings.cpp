@@ -298,6 +298,7 @@ Ending measure_ending(const run::Run& run, const std::string& details) {
   add_rows(ending.answer, {training.work, training.speed, training.per_work});
   const std::size_t usual_rows = ending.answer.size();
   add_rows(ending.answer, attempt_lines(run));
+  add_rows(ending.answer, standstill_lines(run));
   ending.free_rows += ending.answer.size() - usual_rows;
   add_rows(ending.answer, {waste.waste, waste.advice, waste.saving});
   const bool has_findings = waste.examined.text.empty();

@@ -86,6 +86,14 @@ std::string live_step(const LiveView& view) {
                      run.job.attempts.back().hang.time > Seconds(0) ? ": STALLED" : "");
 }
 
+/// That of an earlier attempt is over.
+Lines live_standstill(const run::Run& run) {
+  const bool lasts = run.job.attempts.back().hang.time > Seconds(0);
+  return lasts && run.training && run.training->standstill
+             ? run::standstill_sentences(*run.training->standstill)
+             : Lines();
+}
+
 std::string live_speed(const LiveView& view) {
   if (!view.run.training) return {};
   const run::Training& training = *view.run.training;
@@ -296,6 +304,7 @@ std::string LiveView::screen(Look look, std::size_t columns, std::size_t lines) 
                row({"step", live_step(*this)})};
   if (run.job.attempts.back().hang.time > Seconds(0))
     all.back() = coloured(all.back(), Colour::red, look);
+  for (const std::string& sentence : live_standstill(run)) all.push_back(row({"", sentence}));
   if (is_stale(*this))
     all.push_back(coloured(
         row({"record", "not written for " + duration_text(age) + "; the figures are as old"}),
@@ -337,7 +346,8 @@ std::string LiveView::line() const {
   Lines findings;
   for (const run::Finding& finding : run::diagnose(run)) findings.push_back(finding.title);
   return with_separator(
-      {live_state(*this), named("step ", run.stepped ? live_step(*this) : ""), live_speed(*this),
+      {live_state(*this), named("step ", run.stepped ? live_step(*this) : ""),
+       with_separator(live_standstill(run), "; "), live_speed(*this),
        named("power ", live_power(*this)), named("energy ", live_energy(run)),
        named("cost ", job_amount_text(run.job, &run::Conversions::price, "")),
        named("waste: ", with_separator(findings, ", ")),

@@ -166,7 +166,7 @@ TrainingLines training_lines(const run::Run& run) {
                                   run::work_coverage_text(work->unit()))};
   if (training.utilisation.peak > 0)
     lines.utilisation.text = utilisation_text(training.utilisation);
-  if (const auto slow = training.slowest(); slow && (run.is_command() || !training.is_pipeline))
+  if (const auto slow = training.slowest(); slow)
     lines.slow_rank.text = fmt::format(
         "{}: {} per step, the others {}; mostly {}", slow->rank, terminal::step_time(slow->step),
         terminal::step_time(slow->others_step), run::names_of(slow->activity).title);
@@ -216,12 +216,20 @@ WasteLines waste_lines(const run::Run& run) {
   return lines;
 }
 
+std::vector<NamedLine> standstill_lines(const run::Run& run) {
+  std::vector<NamedLine> lines;
+  if (run.training && run.training->standstill)
+    for (std::string& sentence : run::standstill_sentences(*run.training->standstill))
+      lines.push_back({lines.empty() ? "standstill" : "", std::move(sentence)});
+  return lines;
+}
+
 std::vector<NamedLine> finding_lines(const run::Run& run) {
   constexpr std::size_t most_of_many_nodes = 3;
   const std::vector<run::Finding> findings = run::diagnose(run);
   const std::size_t shown =
       run.sample ? std::min(findings.size(), most_of_many_nodes) : findings.size();
-  std::vector<NamedLine> lines;
+  std::vector<NamedLine> lines = standstill_lines(run);
   for (const run::Finding& finding : std::span(findings).first(shown))
     lines.insert(lines.end(), {{name_of(finding, "waste"), title_with_share(run, finding)},
                                {"  evidence", finding.evidence},

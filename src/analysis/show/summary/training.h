@@ -38,6 +38,9 @@ struct WasteLines {
 };
 WasteLines waste_lines(const run::Run& run);
 
+/// Where the ranks were in the job's last hang; nothing without one.
+std::vector<NamedLine> standstill_lines(const run::Run& run);
+
 /// All findings with their evidence.
 std::vector<NamedLine> finding_lines(const run::Run& run);
 
