@@ -35,6 +35,7 @@ std::string image_of(const Database& database, const WholeRun& run) {
     insert(database, run.sources);
     insert(database, run.readings);
     insert(database, run.phases);
+    insert(database, run.steps);
     insert(database, run.epochs);
     insert(database, run.notes);
     std::string image = database.image();

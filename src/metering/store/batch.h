@@ -27,6 +27,7 @@ struct WholeRun {
   std::span<const Source> sources = {};
   std::span<const Reading> readings = {};
   std::span<const Phase> phases = {};
+  std::span<const Step> steps = {};
   std::span<const Epoch> epochs = {};
   std::span<const Note> notes = {};
 };
