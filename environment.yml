@@ -29,6 +29,7 @@ dependencies:
   - cli11=2.3
   - fmt
   - nlohmann_json=3.11
+  - rapidjson
   - libsqlite
   - libboost-devel
   - eigen=3.4

@@ -126,6 +126,12 @@ add_library(workbooks INTERFACE)
 target_include_directories(workbooks SYSTEM INTERFACE ${ZLIB_INCLUDE} ${EXPAT_INCLUDE})
 target_link_libraries(workbooks INTERFACE ${EXPAT_ARCHIVE} ${ZLIB_ARCHIVE})
 
+# The profiler's traces, for importers/. RapidJSON streams, and is only headers. zlib unpacks.
+find_path(RAPIDJSON_INCLUDE rapidjson/reader.h REQUIRED)
+add_library(trace_libraries INTERFACE)
+target_include_directories(trace_libraries SYSTEM INTERFACE ${RAPIDJSON_INCLUDE} ${ZLIB_INCLUDE})
+target_link_libraries(trace_libraries INTERFACE ${ZLIB_ARCHIVE})
+
 # Statistics: headers alone. Long double is what x86 has, quad precision is not wanted.
 find_path(BOOST_MATH_INCLUDE boost/math/distributions/non_central_t.hpp REQUIRED)
 find_path(EIGEN_INCLUDE Eigen/Dense PATH_SUFFIXES eigen3 REQUIRED)

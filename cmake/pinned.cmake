@@ -42,6 +42,8 @@ pinned(linux-64 fmt 12.1.0 h76c4fd7_1
   25d14a197601fdd616f2e501431b52887e69b31e7defbc1679381d718357ceb7 include)
 pinned(linux-64 nlohmann_json 3.11.3 he02047a_1
   ce4bcced4f8eea71b7cac8bc3daac097abf7a5792f278cd811dedada199500c1 include)
+pinned(linux-64 rapidjson 1.1.0.post20250205 h54a6638_0
+  6f56a91c14ca82f7df65adeedbcd45d6496baa34535c231e18c5cc45ba284821 include)
 pinned(linux-64 tomlplusplus 3.3.0 hcb278e6_0
   c731301896e33e177f0a9fed1867fa620072fb2598196fce1a4f6776e80f0b5c include)
 pinned(noarch libboost-headers 1.90.0 h707e725_3
@@ -95,7 +97,7 @@ if(NOT without_literals STREQUAL with_literals)
 endif()
 
 # These variables take the place of the searches in dependencies.cmake.
-foreach(library BOOST_MATH EXPAT FMT JSON SQLITE ZLIB)
+foreach(library BOOST_MATH EXPAT FMT JSON RAPIDJSON SQLITE ZLIB)
   set(${library}_INCLUDE ${PINNED}/include)
 endforeach()
 set(EIGEN_INCLUDE ${PINNED}/include/eigen3)

@@ -1,4 +1,4 @@
-# cmake -DPREFIX=FOLDER -P pinned_headers.cmake: puts the pinned CLI11, fmt, JSON and toml++ into
+# cmake -DPREFIX=FOLDER -P pinned_headers.cmake: puts the pinned CLI11, fmt, JSON parsers and toml++ into
 # FOLDER/include, where apt's are too old. FOLDER is a virtual environment with py-rattler and PyYAML.
 cmake_minimum_required(VERSION 3.20)
 
@@ -9,6 +9,6 @@ include(${CMAKE_CURRENT_LIST_DIR}/pinned.cmake)
 if(NOT PINNED)
   message(FATAL_ERROR "${PINNED_FAILURE}")
 endif()
-foreach(library CLI fmt nlohmann toml++)
+foreach(library CLI fmt nlohmann rapidjson toml++)
   file(COPY ${PINNED}/include/${library} DESTINATION ${PREFIX}/include)
 endforeach()

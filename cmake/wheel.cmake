@@ -28,7 +28,8 @@ endif()
 if(PARAJOULE_PROGRAM AND NOT PINNED)
   set(missing "")
   foreach(header sqlite3.h expat.h zlib.h toml++/toml.h CLI/App.hpp
-      boost/math/distributions/non_central_t.hpp eigen3/Eigen/Dense fmt/format.h nlohmann/json.hpp)
+      boost/math/distributions/non_central_t.hpp eigen3/Eigen/Dense fmt/format.h nlohmann/json.hpp
+      rapidjson/reader.h)
     find_path(found ${header} NO_CACHE)
     if(NOT found)
       list(APPEND missing ${header})
