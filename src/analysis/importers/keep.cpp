@@ -198,6 +198,9 @@ std::string content_of(const OldRun& run) {
     content.add(reading.value.value_or(0));
     content.add(reading.gap.value_or(""));
   }
+  if (!run.steps.empty())
+    for (const store::Setting& setting : run.settings) content.add(setting.key + setting.value);
+  for (const store::Step& step : run.steps) content.add(step.seconds.count());
   return content.text();
 }
 
@@ -237,6 +240,7 @@ fs::path Keeper::write(const Imported& imported, const OldRun& run, const std::s
                       .sources = run.sources,
                       .readings = run.readings,
                       .phases = run.phases,
+                      .steps = run.steps,
                       .epochs = run.epochs,
                       .notes = notes});
 }
@@ -256,6 +260,7 @@ void Keeper::keep_run(const Imported& imported, const OldRun& run, const std::st
   const bool is_same = known && known->content == own.content && known->profile == own.profile;
   if (known && (is_same || has_more(*known))) {
     ++kept.there;
+    kept.earlier = known->file;
     return;
   }
   own.id = known ? known->id : store::random_id();

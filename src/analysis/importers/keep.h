@@ -70,6 +70,7 @@ struct Kept {
   std::vector<std::filesystem::path> records = {};  ///< that were written
   std::size_t replaced = 0;  ///< of them, took the place of one that told less, or otherwise
   std::size_t there = 0;     ///< runs that the folder has already
+  std::filesystem::path earlier = {};  ///< the record of the last of those
 };
 
 /// Writes records, with what the tool says of its energy in the settings `import.*` and `theirs.*`

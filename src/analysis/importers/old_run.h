@@ -59,6 +59,7 @@ struct OldRun {
   std::vector<store::Source> sources = {};
   std::vector<store::Reading> readings = {};
   std::vector<store::Phase> phases = {};
+  std::vector<store::Step> steps = {};
   std::vector<store::Epoch> epochs = {};
   std::vector<store::Note> notes = {};
   std::vector<Theirs> theirs = {};

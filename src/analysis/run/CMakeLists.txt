@@ -7,7 +7,7 @@ part(run SEQUENTIAL
   COLD diagnose.cpp load_facts.cpp load_outcome.cpp load_ranks.cpp load_stages.cpp load_utilisation.cpp
     diagnose_job.cpp job.cpp load_attempts.cpp load_recent.cpp load_stalls.cpp load_usage.cpp saving_claim.cpp wording.cpp
     diagnose_lines.cpp diagnose_loader.cpp diagnose_program.cpp load_program.cpp program.cpp recomputation.cpp remedies.cpp spread.cpp
-    run_sum.cpp runs_total.cpp selection.cpp
+    diagnose_trace.cpp load_trace.cpp trace_wording.cpp run_sum.cpp runs_total.cpp selection.cpp
   USES base energy measure meter saving statistics store terminal
   TESTS diagnose_test.cpp gpus_test.cpp join_test.cpp load_nodes_test.cpp load_test.cpp loader_remedy_test.cpp
     long_run_test.cpp merge_test.cpp other_load_test.cpp program_test.cpp random_clusters_test.cpp

@@ -21,6 +21,10 @@ Finding costing(const Training& training, const Cost& cost, Finding finding);  /
 
 inline std::string percent_text(double share) { return fmt::format("{:.0f} %", 100 * share); }
 
+/// Adds the findings on a GPU's gaps, and what else a trace shows to the evidence of the others.
+void add_trace_findings(const Run& run, double least,
+                        std::vector<Finding>& findings);  // diagnose_trace.cpp
+
 // diagnose_program.cpp, diagnose_lines.cpp and diagnose_loader.cpp have the rest. It needs
 // `Training::conditions`.
 

@@ -477,6 +477,7 @@ std::vector<Finding> diagnose(const Run& run, double least) {
         (!finding->share || share_of_span(*run.training, check, *finding->share) > least))
       findings.push_back(std::move(*finding));
   }
+  if (has_phases && run.trace) add_trace_findings(run, least, findings);
   const energy::Label label = run.label().value_or(energy::Label::measured);
   std::ranges::stable_sort(findings, std::greater(), [&](const Finding& finding) {
     const Cost saving = finding.assumed_share

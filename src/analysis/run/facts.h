@@ -12,6 +12,7 @@
 
 #include "analysis/run/simulation.h"
 #include "metering/store/reader.h"
+#include "metering/store/trace_facts.h"
 
 namespace parajoule::run {
 
@@ -87,11 +88,14 @@ struct RunFacts {
   Sweep sweep = {};
   std::optional<Simulation> simulation = {};  ///< none for a real run
   std::optional<Import> imported = {};
+  std::optional<store::TraceFacts> trace = {};  ///< of an import from PyTorch's profiler
   std::set<int> node_cpus = {};  ///< the different numbers of processors that its nodes have
   /// The settings as stored, for exports and for comparing configurations.
   std::vector<store::Setting> settings = {};
 
   bool is_command() const { return header.kind == store::Kind::measure; }
+  /// Whether its ranks are those of a user's program, measured or traced.
+  bool is_program() const { return is_command() || trace; }
   /// Whether it is from `parajoule train`, on real ranks or on a simulated machine.
   bool is_of_trainer() const {
     return simulation ? simulation->has_trained : header.kind == store::Kind::run;

@@ -43,7 +43,8 @@ void WaitFold::add(std::span<const StepTimes> step,
   for (std::size_t i = 0; i < step.size(); ++i) {
     StepTimes& own = ranks_[i].times;
     Seconds& lead = ranks_[i].lead;
-    Seconds left = step[i].waited - last->waited;
+    const Seconds transfer = step[i].transfer.value_or(last->waited);
+    Seconds left = step[i].waited - transfer;
     const auto charge = [&](Activity cause, Seconds most) {
       const Seconds time = std::min(most, left);
       if (!(time > rounding)) return Seconds(0);
@@ -62,7 +63,7 @@ void WaitFold::add(std::span<const StepTimes> step,
     own.between_steps +=
         charge_lead(Activity::wait_between_steps, late.between_steps - own.between_steps);
     charge_lead(Activity::wait_slow_rank, left);
-    left += last->waited;
+    left += transfer;
     charge(Activity::wait_network, left);
   }
 }

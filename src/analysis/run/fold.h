@@ -5,6 +5,7 @@
 
 #include <deque>
 #include <functional>
+#include <optional>
 #include <span>
 #include <string_view>
 #include <vector>
@@ -20,6 +21,8 @@ struct StepTimes {
   base::Seconds whole{0};
   base::Seconds waited{0};  ///< for other ranks
   base::Seconds data_wait{0}, compute{0}, between_steps{0}, evaluation{0}, checkpoint{0};
+  /// The part of `waited` in which all ranks were in the collective. Only traces show it.
+  std::optional<base::Seconds> transfer = {};
 
   base::Seconds paused() const { return evaluation + checkpoint; }
   base::Seconds own() const { return whole - paused() - waited; }

@@ -62,6 +62,7 @@ Attempt analyse_attempt(RecordRows& rows, Run& run, store::Standing standing) {
   training.steady = load_steady_state(rows, run);
   training.utilisation = load_utilisation(rows, run);
   load_program(rows, training);
+  if (run.trace) load_trace(*run.trace, training);
   attempt.ranks = int(training.ranks.size());
   attempt.steps = training.steps;
   attempt.samples = training.samples;

@@ -228,7 +228,7 @@ std::vector<RankWaits> explain_waits(const RecordRows& rows, std::span<const Ran
       waits[i].add(0, {Activity::wait_pipeline, ranks[i].waited_in_phases});
   else if (ranks_keep_in_step(*run.training) && rows.record.setting("load_balancing") != "dynamic")
     explain_each_step(rows, *run.training, ranks, waits);
-  else if (!run.is_command())
+  else if (!run.is_program())
     explain_whole_run(ranks, waits);
   // A record's steps and phases may end at different moments, and the phases decide.
   for (std::size_t i = 0; i < ranks.size(); ++i) {
@@ -437,6 +437,8 @@ void load_attribution(const RecordRows& rows, Run& run) {
   for (const Rank& rank : training.ranks) {
     steps.push_back(steps_of_rank(rows.of(rank), rows.within_attempt(span_of_rank(rank, run))));
     set_late_start_apart(rows.of(rank), latest, steps.back());
+    if (const auto share = transfer_share(run, rank))
+      for (StepTimes& step : steps.back().times) step.transfer = step.waited * *share;
   }
   const std::vector<RankWaits> waits = explain_waits(rows, steps, run);
   add_paces(rows, steps, training);

@@ -126,6 +126,7 @@ RunFacts load_facts(const store::Reader& record) {
   if (const auto moment = record.setting(measure::continued_at_key))
     facts.configuration.overlap = {*moment, record.last_seconds()};
   if (facts.header.kind == store::Kind::import) facts.imported = import_in(record);
+  if (facts.imported) facts.trace = store::trace_facts_in(facts.settings);
   for (const store::Node& node : record.rows<store::Node>()) facts.node_cpus.insert(node.cpus);
   return facts;
 }

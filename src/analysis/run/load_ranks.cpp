@@ -163,11 +163,14 @@ Training trainer_training(const RecordRows& rows, std::span<const store::Node> n
 }  // namespace
 
 void load_ranks(const RecordRows& rows, Run& run) {
-  if (!run.is_command() && !run.is_of_trainer()) return;
+  if (!run.is_program() && !run.is_of_trainer()) return;
   const std::vector<store::Node> nodes = rows.record.rows<store::Node>();
   Training training =
-      run.is_command() ? program_training(rows, nodes) : trainer_training(rows, nodes, run);
+      run.is_program() ? program_training(rows, nodes) : trainer_training(rows, nodes, run);
   if (training.ranks.empty()) return;
+  if (run.trace && training.doubt)
+    training.doubt = fmt::format("has the traces of only {} of {} ranks", training.ranks.size(),
+                                 rows.program.front().ranks);
   if (run.sample && training.doubt != several_trainings) training.doubt.reset();
   training.steps = std::ranges::max_element(training.ranks, {}, &Rank::steps)->steps;
   // With a common budget, a step has one batch for each rank, whichever ranks take them.

@@ -106,7 +106,7 @@ RecordRows load_rows(const store::Reader& record, const Run& run, Basis basis) {
     read_every_row(rows);
     rows.series = measure::series_of(record);
   }
-  if (run.is_command()) find_program(run, rows);
+  if (run.is_program()) find_program(run, rows);
   if (rows.is_summed) {
     match_blocks(rows);
     for (auto& [number, process] : rows.processes) make_steps_of_blocks(number, process);

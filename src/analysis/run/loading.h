@@ -131,5 +131,9 @@ RecurringCosts load_recurring_costs(const RecordRows& rows, const Run& run,
                                     const Attempt& attempt);  // load_recurring.cpp
 /// Adds the stack samples and the conditions of a program.
 void load_program(const RecordRows& rows, Training& training);  // load_program.cpp
+/// Returns the share of a rank's waiting that its trace shows to be transfer.
+std::optional<double> transfer_share(const Run& run, const Rank& rank);  // load_trace.cpp
+/// Completes the training of a trace, which has too few steps for the usual tests.
+void load_trace(const store::TraceFacts& trace, Training& training);  // load_trace.cpp
 
 }  // namespace parajoule::run

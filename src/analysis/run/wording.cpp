@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "analysis/run/trace_wording.h"
 #include "metering/store/settings.h"
 #include "runs/terminal/numbers.h"
 #include "runs/terminal/units.h"
@@ -166,9 +167,13 @@ std::string unit_cost_sentence(WorkUnit unit, const std::string& amount) {
 
 std::string saving_text(const Run& run, const Finding& finding) {
   const auto label = run.label();
+  if (!label && run.trace && run.training && finding.saving && !finding.is_fact())
+    return fmt::format("up to {} per step",
+                       terminal::step_time(finding.saving->time / double(run.training->steps) /
+                                           double(run.training->ranks.size())));
   if (!label || !finding.saving) return {};
   // A program is often tried for a short time, whose start says nothing of the long job.
-  const bool is_program = run.training && run.training->conditions;
+  const bool is_program = run.training && (run.training->conditions || run.trace);
   const base::Joules saving = finding.saving->energy(*label);
   const base::Joules total =
       (is_program ? run.training->whole.sum(is_in_loop) : run.cost()).energy(*label);
@@ -262,6 +267,7 @@ std::vector<std::string> warnings_about(const Run& run) {
   if (run.training && run.is_command())
     if (std::string doubt = doubt_about_steps(run); !doubt.empty())
       doubts.push_back(std::move(doubt));
+  if (run.training && run.trace) std::ranges::move(trace_doubts(run), std::back_inserter(doubts));
   if (run.is_command() && run.job.missing) doubts.push_back(missing_record_text(run.job));
   for (const JobRecord& record : run.job.records)
     if (record.id != run.header.id && !record.missing_nodes.empty())

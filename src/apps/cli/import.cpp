@@ -1,6 +1,7 @@
 // parajoule import: files of other tools as records, with both energies beside each other.
 
 #include <algorithm>
+#include <functional>
 #include <iostream>
 #include <memory>
 
@@ -10,12 +11,15 @@
 #include "analysis/importers/formats.h"
 #include "analysis/importers/keep.h"
 #include "analysis/importers/old_run.h"
+#include "analysis/importers/traces.h"
 #include "analysis/show/summary/beside.h"
 #include "analysis/show/summary/energy_text.h"
+#include "analysis/show/summary/trace_text.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/notation.h"
 #include "base/error.h"
 #include "base/nearest.h"
+#include "base/shell.h"
 #include "base/text.h"
 #include "metering/store/folder.h"
 #include "runs/launch/exit_status.h"
@@ -141,8 +145,53 @@ std::vector<std::string> other_warnings(const std::vector<importers::OldRun>& ru
   return warnings;
 }
 
+/// The run of a job's traces, with the argument that led to it.
+struct TracedRun {
+  std::string argument;
+  importers::Imported imported;
+};
+
+void read_traces(const std::vector<std::filesystem::path>& files, const std::string& argument,
+                 std::vector<TracedRun>& runs) {
+  terminal::Progress progress(terminal::standard_error(), "reading",
+                              importers::size_of_traces(files));
+  for (importers::Imported& imported :
+       importers::read_traces(files, [&](std::int64_t done) { progress.advance_to(done); }))
+    runs.push_back({argument, std::move(imported)});
+}
+
+void keep_traced_run(const TracedRun& traced, const ImportArguments& arguments,
+                     importers::Keeper& keeper) {
+  const importers::Kept kept = keeper.keep(traced.imported, traced.argument);
+  const std::filesystem::path file = kept.records.empty() ? kept.earlier : kept.records.front();
+  const run::Run run = run::load_run(file);
+  std::cout << fmt::format("run {} ({}): {}{}\n", base::one_line(run.header.name), run.header.id,
+                           traced.imported.format->what,
+                           kept.records.empty() ? ", imported before" : "");
+  if (run.trace && run.training)
+    std::cout << summary::trace_verdict_text(run, summary::most_columns);
+  const std::string name =
+      arguments.records.empty() ? run.header.id : base::shell_command({file.string()});
+  std::cout << fmt::format("details: parajoule runs show {0}; a page: parajoule report {0}\n",
+                           base::one_line(name));
+}
+
+/// Returns whether the log covers a trace, which then has its readings.
+bool give_log_to_traces(const std::string& file, const importers::Imported& log,
+                        std::vector<TracedRun>& traces) {
+  bool is_taken = false;
+  for (TracedRun& traced : traces)
+    for (const importers::OldRun& run : log.file.runs)
+      is_taken |= importers::add_meter_log(run, traced.imported.file.runs.front());
+  if (!is_taken && !traces.empty())
+    std::cerr << fmt::format(
+        "parajoule: {} has no samples that cover a trace, so it is imported by itself{}\n",
+        base::one_line(file), log.zone_used ? "; check --zone" : "");
+  return is_taken;
+}
+
 void import_file(const std::string& file, const ImportArguments& arguments,
-                 importers::Keeper& keeper) {
+                 importers::Keeper& keeper, std::vector<TracedRun>& traces) {
   const importers::Imported imported = importers::read(
       std::filesystem::path(file), zone_in(arguments.zone), notation_of(arguments.notation));
   if (!arguments.profile.empty() && arguments.profile != imported.format->name)
@@ -152,6 +201,7 @@ void import_file(const std::string& file, const ImportArguments& arguments,
             "--profile {} does not fit this file: '{}' is {}; leave it out or use --profile {}",
             arguments.profile, file, imported.format->what, imported.format->name));
   tell_bad(file, imported.file.bad);
+  if (give_log_to_traces(file, imported, traces)) return;
   importers::Kept kept;
   {
     terminal::Progress progress(terminal::standard_error(), "importing",
@@ -180,7 +230,19 @@ void import_file(const std::string& file, const ImportArguments& arguments,
     std::cout << "times without a time zone were read as UTC; --zone +01:00 sets another\n";
 }
 
-/// One that cannot be read keeps no other from being imported.
+/// A bad input keeps no other from being imported, so it only sets `status`.
+void try_input(const std::function<void()>& work, int& status) {
+  try {
+    work();
+  } catch (const base::Error& error) {
+    if (launch::status_of(error.fault) != launch::wrong_usage) throw;
+    std::cout << std::flush;
+    std::cerr << fmt::format("parajoule: {}\n", base::one_line(error.what())) << std::flush;
+    status = launch::wrong_usage;
+  }
+}
+
+/// The traces of each folder belong together, and so do all that are named one by one.
 int import_files(const ImportArguments& arguments) {
   require_profile(arguments.profile);
   zone_in(arguments.zone);  // or each file would tell what is wrong with it
@@ -189,14 +251,23 @@ int import_files(const ImportArguments& arguments) {
                             .version = PARAJOULE_VERSION,
                             .profile = arguments.profile});
   int status = launch::done;
-  for (const std::string& file : arguments.files) try {
-      import_file(file, arguments, keeper);
-    } catch (const base::Error& error) {
-      if (launch::status_of(error.fault) != launch::wrong_usage) throw;
-      std::cout << std::flush;
-      std::cerr << fmt::format("parajoule: {}\n", base::one_line(error.what())) << std::flush;
-      status = launch::wrong_usage;
-    }
+  std::vector<TracedRun> traced;
+  std::vector<std::filesystem::path> traces;
+  std::vector<std::string> logs;
+  for (const std::string& file : arguments.files) {
+    if (std::error_code unknown; std::filesystem::is_directory(file, unknown))
+      try_input([&] { read_traces(importers::traces_in(file), file, traced); }, status);
+    else if (importers::is_trace(file))
+      traces.emplace_back(file);
+    else
+      logs.push_back(file);
+  }
+  if (!traces.empty()) try_input([&] { read_traces(traces, traces.front(), traced); }, status);
+  if (!traced.empty() && !arguments.profile.empty())
+    throw base::Error(base::Fault::usage, "--profile does not apply to traces; leave it out");
+  for (const std::string& file : logs)
+    try_input([&] { import_file(file, arguments, keeper, traced); }, status);
+  for (const TracedRun& run : traced) keep_traced_run(run, arguments, keeper);
   return status;
 }
 
@@ -205,9 +276,10 @@ int import_files(const ImportArguments& arguments) {
 void add_import(CLI::App& app, Chosen& chosen) {
   const auto arguments = std::make_shared<ImportArguments>();
   CLI::App* command = app.add_subcommand(
-      "import", "import runs that other tools logged, and compare both tools' energy");
+      "import", "diagnose traces of PyTorch's profiler, or import other tools' logs");
   add_typed(*command, "files", arguments->files, "FILE...",
-            "logs of perun, nvidia-smi, Zeus, CodeCarbon, sacct or MLPerf; CSV of runs")
+            "traces, or their folder; logs of perun, nvidia-smi, Zeus, CodeCarbon, sacct or "
+            "MLPerf; CSV of runs")
       ->required();
   add_typed(*command, "--records", arguments->records, "DIR",
             "folder of the records (default: PARAJOULE_RECORDS, else records)");

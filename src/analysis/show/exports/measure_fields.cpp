@@ -229,6 +229,7 @@ json fields_of(const run::Run& run, store::Provenance provenance) {
           {"regions", regions_of(run)},
           {"gpus", gpus_json(run)},
           {"training", training_json(run)},
+          {"trace", trace_json(run)},
           {"job", job_of(run)},
           {"findings", findings_json(run)},
           {"doubts", run::doubts_about(run)},

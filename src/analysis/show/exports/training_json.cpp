@@ -144,7 +144,47 @@ json work_json(const run::Run& run) {
           {"once", cost_json(run, work->once)}};
 }
 
+json trace_items_json(const std::vector<store::TraceItem>& items) {
+  json all = json::array();
+  for (const auto& [name, kind, time, count] : items)
+    all.push_back({{"name", name.empty() ? json() : json(name)},
+                   {"kind", kind},
+                   {"seconds", time},
+                   {"count", count}});
+  return all;
+}
+
 }  // namespace
+
+json trace_json(const run::Run& run) {
+  if (!run.trace) return nullptr;
+  const store::TraceFacts& trace = *run.trace;
+  json ranks = json::array();
+  for (const store::TraceRank& rank : trace.ranks)
+    ranks.push_back({{"rank", rank.rank},
+                     {"clock_offset_seconds", rank.clock_offset},
+                     {"late_wait_seconds", rank.late_wait},
+                     {"transfer_seconds", rank.transfer},
+                     {"caused_wait_seconds", rank.caused_wait},
+                     {"times_last", rank.times_last}});
+  return {{"on_gpus", trace.on_gpus},
+          {"gpu_model", trace.gpu_model.empty() ? json() : json(trace.gpu_model)},
+          {"steps_from", trace.steps_from},
+          {"loop_seconds", trace.loop},
+          {"computing_seconds", trace.computing},
+          {"exposed_communication_seconds", trace.exposed_communication},
+          {"copying_seconds", trace.copying},
+          {"idle_seconds", trace.idle},
+          {"communication_seconds", trace.communication},
+          {"kinds", trace_items_json(trace.kinds)},
+          {"kernels", trace_items_json(trace.kernels)},
+          {"operators", trace_items_json(trace.operators)},
+          {"gap_kinds", trace_items_json(trace.gap_kinds)},
+          {"gaps", trace_items_json(trace.gaps)},
+          {"collectives", trace_items_json(trace.collectives)},
+          {"matched_collectives", trace.matched_collectives},
+          {"ranks", std::move(ranks)}};
+}
 
 json training_json(const run::Run& run) {
   if (!run.training) return nullptr;

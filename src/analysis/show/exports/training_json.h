@@ -13,5 +13,7 @@ nlohmann::json training_json(const run::Run& run);
 nlohmann::json attempts_json(const run::Run& run);
 nlohmann::json gpus_json(const run::Run& run);
 nlohmann::json findings_json(const run::Run& run);
+/// It is null unless the run is an imported trace.
+nlohmann::json trace_json(const run::Run& run);
 
 }  // namespace parajoule::exports

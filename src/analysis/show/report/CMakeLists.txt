@@ -9,7 +9,7 @@ part(report SEQUENTIAL
     ranking_section.cpp scaled_to_published.cpp simulated_page.cpp
     target_section.cpp timeline_section.cpp units.cpp uses_section.cpp versions.cpp words.cpp write_page.cpp
     lines_section.cpp page_folder.cpp upgrade.cpp verdict.cpp verdict_section.cpp work_verdict.cpp
-    work_verdict_text.cpp whole_job_section.cpp
+    work_verdict_text.cpp whole_job_section.cpp trace_section.cpp
   USES base energy experiment exports measure plan results run statistics store study summary tables terminal
     tuning
   TESTS answer_test.cpp comparison_test.cpp find_predictions_test.cpp findings_test.cpp gnuplot_test.cpp html_test.cpp

@@ -300,7 +300,7 @@ void keep_for_predictions(const run::RunFacts& record, ReportInput& input) {
   if (!record.configuration.prediction.empty()) input.planned.emplace(id, record.file);
 }
 
-bool is_ours(const run::RunFacts& record) { return record.is_of_trainer() || record.is_command(); }
+bool is_ours(const run::RunFacts& record) { return record.is_of_trainer() || record.is_program(); }
 
 /// Whether a run is in no row, and why.
 bool is_left_out(const run::RunFacts& record, ReportInput& input) {
@@ -308,7 +308,7 @@ bool is_left_out(const run::RunFacts& record, ReportInput& input) {
   if (input.generations.contains(who) || input.continued.contains(record.header.id)) return true;
   const store::Standing standing = record.standing;
   const auto& imported = record.imported;
-  if (imported && (standing == store::Standing::done || imported->is_of_scheduler))
+  if (imported && !record.trace && (standing == store::Standing::done || imported->is_of_scheduler))
     input.logs[who] = log_of(record, imported->length);
   const run::Configuration& configuration = record.configuration;
   std::string why;

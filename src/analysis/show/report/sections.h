@@ -22,6 +22,7 @@ void add_overview(const Request& request, Page& page);     // overview.cpp
 void add_whole_job(const Request& request, Page& page);    // whole_job_section.cpp
 void add_timelines(const Request& request, Page& page);    // timeline_section.cpp
 void add_lines(const Request& request, Page& page);        // lines_section.cpp
+void add_trace(const Request& request, Page& page);        // trace_section.cpp
 void add_caveats(const Request& request, Page& page);      // caveats.cpp
 void add_ranks(const Request& request, Page& page);        // ranks_section.cpp
 void add_runs(const Request& request, Page& page);         // runs_section.cpp
@@ -54,11 +55,11 @@ bool add_scaled_to_published(const Request& request, Section& section);  // scal
 
 /// In the order of the page. With a target, `add_cost` puts its section first.
 inline constexpr void (*sections[])(const Request&, Page&) = {
-    add_answer,    add_overview, add_whole_job,   add_timelines, add_lines,
-    add_caveats,   add_runs,     add_published,   add_findings,  add_rankings,
-    add_saving,    add_ranks,    add_predictions, add_uses,      add_stages,
-    add_staleness, add_scaling,  add_energy_line, add_intensity, add_node_model,
-    add_hardware,  add_cost,     add_profiles,    add_coverage,  add_inputs};
+    add_answer,      add_overview,    add_whole_job,  add_timelines, add_lines,     add_trace,
+    add_caveats,     add_runs,        add_published,  add_findings,  add_rankings,  add_saving,
+    add_ranks,       add_predictions, add_uses,       add_stages,    add_staleness, add_scaling,
+    add_energy_line, add_intensity,   add_node_model, add_hardware,  add_cost,      add_profiles,
+    add_coverage,    add_inputs};
 
 /// The columns that say which configuration a row is of, with `more` behind them.
 std::vector<Column> configuration_columns(const std::vector<Column>& more = {});

@@ -21,6 +21,7 @@
 #include "analysis/show/summary/saving_text.h"
 #include "analysis/show/summary/summary.h"
 #include "analysis/show/summary/told.h"
+#include "analysis/show/summary/trace_text.h"
 #include "analysis/show/summary/trained_weights.h"
 #include "metering/store/folder.h"
 #include "runs/terminal/numbers.h"
@@ -145,6 +146,8 @@ std::string run_text(const std::filesystem::path& file, terminal::Look look, std
   const run::Run run = run::load_job(file, run::Basis::sampled);
   const std::string again = show_command(file, run.header.id, store::records_folder(""));
   if (run.is_command()) return measure_text(run, {again, look, std::min(columns, most_columns)});
+  if (run.trace && run.training)
+    return trace_text(run, {again, look, std::min(columns, most_columns)});
   if (run.simulation && !run.simulation->has_trained) return simulation_summary(run, again, look);
   std::vector<std::string> saved;
   for (const NamedLine& line : saving_lines(run::saving_proof(run)))

@@ -66,8 +66,9 @@ std::string no_waste_text(const run::Run& run) {
   if (run.training->conditions && run.training->loop() < run::shortest_loop)
     return fmt::format("none found, but a loop of {} is too short to tell",
                        terminal::spoken(run.training->loop()));
-  return fmt::format("none above {:.0f} % of the loop's {}, apart from the first step",
-                     100 * run::least_share, terminal::spoken(run.training->loop()));
+  return fmt::format("none above {:.0f} % of the loop's {}{}", 100 * run::least_share,
+                     terminal::spoken(run.training->loop()),
+                     run.trace ? "" : ", apart from the first step");
 }
 
 std::string title_with_share(const run::Run& run, const run::Finding& finding) {

@@ -1,0 +1,179 @@
+#include "analysis/importers/trace_rank.h"
+
+#include <algorithm>
+#include <limits>
+
+#include <fmt/format.h>
+
+#include "base/error.h"
+
+namespace parajoule::importers::kineto {
+namespace {
+
+bool calls_other_ranks(Role role) {
+  return role == Role::collective_call || role == Role::send || role == Role::receive;
+}
+
+/// Returns the time in which the loop's thread computes or loads. An operator on a distributed
+/// tensor may wait for a collective.
+Spans busy_on_host(const Events& events, Lane lane, Span loop) {
+  std::vector<Span> work, calls;
+  for (const Event& event : beginning_in(events.operations, lane, loop))
+    work.push_back(event.span());
+  for (const Event& scope : beginning_in(events.scopes, lane, loop)) {
+    if (scope.role == Role::loader) work.push_back(scope.span());
+    if (calls_other_ranks(scope.role)) calls.push_back(scope.span());
+  }
+  return without(union_of(std::move(work)), union_of(std::move(calls)));
+}
+
+/// A trace does not show a thread's waiting. A pause between operators is taken for it if a
+/// transfer ends in the pause, and up to that end.
+Spans waits_on_host(const Spans& pauses, const EventList& transfers) {
+  std::vector<Span> waits;
+  for (const Event& transfer : transfers) {
+    const auto pause = std::ranges::lower_bound(pauses, transfer.end(), {}, &Span::end);
+    if (pause != pauses.end() && pause->begin < transfer.end())
+      waits.push_back({std::max(pause->begin, transfer.begin), transfer.end()});
+  }
+  return union_of(std::move(waits));
+}
+
+/// Returns the moment up to which a trace that is cut off has the loop's operators.
+Time horizon_on_host(const Events& events) {
+  Time horizon = events.is_cut_off ? 0 : std::numeric_limits<Time>::max();
+  for (const Event& event : events.operations)
+    if (events.steps.empty() || event.lane == events.steps.front().lane)
+      horizon = std::max(horizon, event.begin);
+  return horizon;
+}
+
+void reduce_on_host(const Events& events, RankTrace& trace) {
+  trace.steps = steps_of(events, horizon_on_host(events));
+  if (trace.steps.spans.empty()) return;
+  const Span loop = trace.loop();
+  trace.exposed = waits_on_host(without({loop}, busy_on_host(events, trace.steps.lane, loop)),
+                                events.transfers);
+  Tally operators;
+  Spans computing, communication;
+  for (const Event& event : beginning_in(events.operations, trace.steps.lane, loop)) {
+    operators.add(event.name, event.span().length() - time_within(trace.exposed, event.span()));
+    extend(computing, event.span());
+  }
+  for (const Event& transfer : events.transfers) {
+    extend(communication, transfer.span());
+    add_collective({transfer.span(), 0, collective_name(events.names[transfer.name])},
+                   transfer.begin, trace.steps, trace);
+  }
+  find_first_send(events, trace);
+  store::TraceFacts& facts = trace.facts;
+  facts.computing = seconds_of(time_within(without(computing, trace.exposed), loop));
+  facts.communication = seconds_of(time_within(communication, loop));
+  facts.operators = operators.items(events);
+}
+
+void add_wrappers(const Events& events, RankTrace& trace) {
+  std::vector<bool> is_seen(events.names.size());
+  for (const Event& scope : events.scopes) {
+    if (is_seen[scope.name]) continue;
+    is_seen[scope.name] = true;
+    const std::string& name = events.names[scope.name];
+    if (trace.library.empty()) trace.library = library_of(name);
+    if (scope.role == Role::loader && name.find("_SingleProcess") != std::string::npos)
+      trace.facts.loads_without_workers = true;
+  }
+}
+
+void add_warnings(const Events& events, RankTrace& trace) {
+  const std::size_t steps = trace.steps.spans.size();
+  if (events.is_cut_off)
+    trace.warnings.push_back(fmt::format(
+        "is cut off, so only its {} complete step{}; {}", steps, steps == 1 ? " counts" : "s count",
+        trace.gpu || events.gpu_models.empty()
+            ? "events that were written later are missing"
+            : "it ends before the GPU's events, so the times are the host's"));
+  if (events.damaged_events > 0)
+    trace.warnings.push_back(fmt::format("has {} unreadable event{}", events.damaged_events,
+                                         events.damaged_events == 1 ? "" : "s"));
+  if (events.has_damaged_header)
+    trace.warnings.emplace_back("has an unreadable header, so its rank and date may be wrong");
+  if (events.activities.size() > 1)
+    trace.warnings.push_back(fmt::format("uses {} GPUs, of which only the busiest counts, GPU {}",
+                                         events.activities.size(), trace.gpu.value_or(0)));
+  if (!trace.gpu && !events.is_cut_off && !events.launches.empty())
+    trace.warnings.emplace_back("launches kernels, but has none, so the times are the host's");
+}
+
+void require_steps(const Events& events, const RankTrace& trace) {
+  constexpr Time longest = Time(30) * 24 * 3600 * 1000 * millisecond;
+  std::string_view problem;
+  if (trace.steps.spans.empty() || trace.loop().length() <= 0)
+    problem = events.is_cut_off ? "is cut off before the end of its first step"
+                                : "has no operators or kernels of PyTorch's profiler";
+  else if (trace.loop().length() > longest)
+    problem = "spans over 30 days, so its times are wrong";
+  if (!problem.empty())
+    throw base::Error(base::Fault::input, fmt::format("'{}' {}", trace.path, problem));
+}
+
+}  // namespace
+
+std::vector<store::TraceItem> Tally::items(const Events& events, std::string_view kind) const {
+  std::vector<store::TraceItem> all;
+  for (const auto& [id, item] : items_) {
+    const std::string& name = events.names[id];
+    all.push_back({stored_name(name), std::string(kind.empty() ? kind_of(name) : kind), item.time,
+                   item.count});
+  }
+  return all;
+}
+
+void add_collective(Collective collective, Time started, const Steps& steps, RankTrace& trace) {
+  const auto step = std::ranges::upper_bound(steps.spans, started, {}, &Span::end);
+  if (step == steps.spans.end() || !step->contains(started)) return;
+  collective.step = std::size_t(step - steps.spans.begin());
+  trace.collectives.push_back(collective);
+}
+
+void find_first_send(const Events& events, RankTrace& trace) {
+  bool has_received = false;
+  for (const Event& scope : beginning_in(events.scopes, trace.steps.lane, trace.loop())) {
+    has_received |= scope.role == Role::receive;
+    if (scope.role != Role::send) continue;
+    trace.first_send = scope.begin;
+    trace.sends_before_receiving = !has_received;
+    return;
+  }
+}
+
+RankTrace reduce(const Events& events, const std::string& path) {
+  RankTrace trace{.path = path,
+                  .rank = events.rank,
+                  .world_size = events.world_size,
+                  .base_time = events.base_time};
+  if (events.activities.empty())
+    reduce_on_host(events, trace);
+  else
+    reduce_on_gpu(events, trace);
+  require_steps(events, trace);
+  add_wrappers(events, trace);
+  add_warnings(events, trace);
+  const Span loop = trace.loop();
+  store::TraceFacts& facts = trace.facts;
+  facts.steps_from = trace.steps.source;
+  facts.begins_with_first_step = trace.steps.first_number == 0;
+  facts.has_python_stacks = events.has_python_stacks;
+  facts.loop = seconds_of(loop.length());
+  facts.exposed_communication = seconds_of(time_within(trace.exposed, loop));
+  facts.idle = facts.loop - facts.computing - facts.exposed_communication - facts.copying;
+  std::map<std::string_view, store::TraceItem> collectives;
+  for (const Collective& collective : trace.collectives) {
+    store::TraceItem& item = collectives[collective.name];
+    item = {std::string(collective.name), "communication",
+            item.time + seconds_of(time_within(trace.exposed, collective.span)), item.count + 1};
+  }
+  for (const auto& [name, item] : collectives) facts.collectives.push_back(item);
+  return trace;
+}
+
+}  // namespace parajoule::importers::kineto

@@ -1,0 +1,37 @@
+#pragma once
+
+// Traces of PyTorch's profiler as runs (docs/import.md). A file is unpacked (trace_input), parsed
+// (trace_events) and reduced (trace_rank). Then the ranks are matched (trace_collectives), and
+// become the rows of a record (trace_run).
+
+#include <cstdint>
+#include <filesystem>
+#include <functional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "analysis/importers/formats.h"
+
+namespace parajoule::importers {
+
+/// Whether the file, packed or not, begins as a trace does. One that cannot be read does not.
+bool is_trace(const std::filesystem::path& file);
+
+/// Returns the traces in and below a folder. Throws Error{input} if there is none.
+std::vector<std::filesystem::path> traces_in(const std::filesystem::path& folder);
+
+/// Returns the sum of the files' sizes. Throws Error{input} if they are past a limit.
+std::int64_t size_of_traces(std::span<const std::filesystem::path> files);
+
+/// Reads the files on all cores, and returns a run for each set of ranks that were traced together.
+/// `progress` is told the bytes of the files that are read, by one thread at a time. Throws
+/// Error{input}, which names the file.
+std::vector<Imported> read_traces(std::span<const std::filesystem::path> files,
+                                  const std::function<void(std::int64_t)>& progress = {});
+
+/// Gives the run of a trace the readings that a meter's log has of its time. Returns false, and
+/// changes nothing, unless the log has samples from before the run's start until after its end.
+bool add_meter_log(const OldRun& log, OldRun& trace);
+
+}  // namespace parajoule::importers

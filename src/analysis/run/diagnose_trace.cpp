@@ -1,0 +1,90 @@
+// The findings that only a trace allows: why a GPU has nothing to run within the passes.
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "analysis/run/checks.h"
+#include "analysis/run/trace_wording.h"
+#include "runs/terminal/numbers.h"
+
+namespace parajoule::run {
+namespace {
+
+namespace gap_kind = store::gap_kind;
+using store::TraceItem;
+
+TraceItem first_of_kind(const std::vector<TraceItem>& items, std::string_view kind) {
+  const auto found = std::ranges::find(items, kind, &TraceItem::kind);
+  return found == items.end() ? TraceItem{.kind = std::string(kind)} : *found;
+}
+
+bool copies_to_gpu(std::string_view operation) {
+  return operation == "aten::to" || operation == "aten::copy_";
+}
+
+/// `behind` is the operator or scope with the most of these gaps.
+Finding worded_gaps(const Run& run, std::string_view kind, const std::string& behind) {
+  if (kind == gap_kind::synchronisation)
+    return {.cause = "synchronisation",
+            .title = "synchronisation in " + behind,
+            .evidence = "after the host had waited for it",
+            .remedy = remedy_for(copies_to_gpu(behind) ? "blocking copy" : kind, run, behind)};
+  if (kind == gap_kind::allocation)
+    return {.cause = "allocation",
+            .title = "GPU waits for memory allocation",
+            .evidence = "while the host allocated or freed memory",
+            .remedy = remedy_for(kind, run)};
+  if (kind == gap_kind::host_work)
+    return {.cause = "host_work",
+            .title = "GPU waits for the host in " + behind,
+            .evidence = "for over 1 ms at a time within the passes",
+            .remedy = remedy_for(kind, run, behind)};
+  return {.cause = "small_batches",
+          .title = "GPU waits for kernel launches",
+          .evidence = "until the host had launched the next kernel",
+          .remedy = remedy_for("small batches on a GPU", run)};
+}
+
+Finding gap_finding(const Run& run, std::string_view kind) {
+  const TraceItem all = first_of_kind(run.trace->gap_kinds, kind);
+  const TraceItem most = first_of_kind(run.trace->gaps, kind);
+  const double steps = double(run.training->steps) * double(run.training->ranks.size());
+  Finding finding = worded_gaps(run, kind, trace_item_title(most));
+  finding.evidence =
+      fmt::format("the GPU idled {} per step, in {:.0f} gaps, {}; {} has {} of that",
+                  terminal::step_time(per_traced_step(run, all.time)),
+                  std::ceil(double(all.count) / steps), finding.evidence, trace_item_title(most),
+                  percent_text(all.time > base::Seconds(0) ? most.time / all.time : 0));
+  const Cost loop = run.training->whole.sum(is_in_loop);
+  return costing(*run.training, loop * share_of_trace(run, all.time), finding);
+}
+
+void add_trace_evidence(const Run& run, Finding& finding) {
+  const store::TraceFacts& trace = *run.trace;
+  const bool is_wait = finding.cause == "network" || finding.cause == "unknown_wait";
+  if (finding.cause == "unknown_wait" && run.training->doubt) {
+    finding.title = "exposed communication";
+    finding.evidence = finding.evidence.substr(0, finding.evidence.find(';'));
+    finding.remedy = remedy_for("traces of some ranks", run);
+  }
+  if (is_wait && !trace.collectives.empty())
+    finding.evidence += ", mostly in " + trace.collectives.front().name;
+  if (finding.cause == "data_wait" && trace.loads_without_workers)
+    finding.evidence += "; the DataLoader has no workers";
+  const TraceItem between = first_of_kind(trace.gaps, gap_kind::between_steps);
+  if (finding.cause == "between_steps" && !between.name.empty())
+    finding.evidence += "; the GPU idled longest in " + trace_item_title(between);
+}
+
+}  // namespace
+
+void add_trace_findings(const Run& run, double least, std::vector<Finding>& findings) {
+  for (Finding& finding : findings) add_trace_evidence(run, finding);
+  for (const std::string_view kind :
+       {gap_kind::synchronisation, gap_kind::allocation, gap_kind::host_work, gap_kind::launch})
+    if (Finding finding = gap_finding(run, kind); finding.share > least)
+      findings.push_back(std::move(finding));
+}
+
+}  // namespace parajoule::run

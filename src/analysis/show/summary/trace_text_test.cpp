@@ -1,0 +1,263 @@
+// Made-up traces, from their files to the verdict.
+
+#include "analysis/show/summary/trace_text.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "analysis/importers/keep.h"
+#include "analysis/importers/traces.h"
+#include "analysis/run/diagnose.h"
+#include "analysis/testing/made_up_trace.h"
+#include "base/plain_file.h"
+#include "metering/testing/test_record.h"
+
+namespace parajoule::summary::trace_text_test {
+
+using importers::MadeUpTrace;
+using run::Activity;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+using testing::Not;
+
+/// The passes and the update keep the GPU busy for 100 ms.
+void train(MadeUpTrace& trace) {
+  trace.compute("aten::linear", "sm90_gemm", 30'000);
+  trace.backward([&] { trace.compute("aten::mm", "sm90_gemm", 60'000); });
+  trace.update(10'000);
+}
+
+MadeUpTrace with_steps(int steps, const auto& step, MadeUpTrace trace = MadeUpTrace()) {
+  for (int i = 0; i < steps; ++i) trace.step([&] { step(trace); });
+  return trace;
+}
+
+class Traces : public testing::Test {
+ protected:
+  importers::Imported read(const std::vector<std::string>& texts) {
+    std::vector<std::filesystem::path> files;
+    for (const std::string& text : texts)
+      files.push_back(importers::write_trace(
+          folder.path() / "job" / fmt::format("{}.json.gz", files.size()), text));
+    return importers::read_traces(files).at(0);
+  }
+  importers::Kept keep(const importers::Imported& imported) {
+    return importers::Keeper({.folder = folder.path() / "records", .version = "1"})
+        .keep(imported, "job");
+  }
+  void load(const importers::Imported& imported) {
+    traced = run::load_run(keep(imported).records.at(0));
+    findings = run::diagnose(traced);
+    verdict = trace_verdict_text(traced, 1000);
+  }
+  void import(const std::vector<std::string>& texts) { load(read(texts)); }
+  double share(Activity activity) const {
+    return traced.training->whole[activity].time / traced.training->whole.sum(run::is_in_loop).time;
+  }
+
+  /// Each of a step's two all-reduces ends `transfer` after a rank that is `late` could enter it.
+  /// The clock of rank 1 is 7 s ahead.
+  void import_two_ranks(int steps, const std::array<std::array<double, 2>, 2>& late,
+                        double transfer) {
+    std::vector<std::string> texts;
+    for (const int rank : {0, 1}) {
+      const auto step = [&](MadeUpTrace& trace) {
+        trace.compute("aten::linear", "gemm", 20'000);
+        for (const auto& delays : late)
+          trace.backward([&] {
+            const double end = trace.gpu_done() + 20'000 + std::ranges::max(delays) + transfer;
+            trace.compute("aten::mm", "gemm", 20'000 + delays.at(std::size_t(rank)));
+            trace.all_reduce(end);
+          });
+        trace.update(1000);
+      };
+      texts.push_back(with_steps(steps, step, MadeUpTrace(rank, 2, 1e6 + rank * 7e6)).text());
+    }
+    import(texts);
+  }
+
+  const store::TemporaryFolder folder;
+  run::Run traced;
+  std::vector<run::Finding> findings;
+  std::string verdict;
+};
+
+TEST_F(Traces, PhasesAreOnTheClockOfTheGpuAndNoEnergyIsInvented) {
+  import({with_steps(3, train).text()});
+  EXPECT_EQ(traced.header.started_utc, "2025-11-30T10:00:01.000Z");
+  EXPECT_EQ(traced.training->steps, 3);
+  EXPECT_NEAR(traced.training->step().time.count(), 0.1, 1e-4);
+  EXPECT_NEAR(share(Activity::forward), 0.3, 1e-3);
+  EXPECT_NEAR(share(Activity::backward), 0.6, 1e-3);
+  EXPECT_NEAR(share(Activity::update), 0.1, 1e-3);
+  EXPECT_FALSE(traced.label());
+  EXPECT_THAT(findings, IsEmpty());
+  EXPECT_THAT(verdict, HasSubstr("matrix products 90 %, optimizer 10 %"));
+  EXPECT_THAT(verdict, HasSubstr("aten::mm 60 %, aten::linear 30 %"));
+}
+
+TEST_F(Traces, ALoaderCostsOnlyWhatTheGpuWaitsForIt) {
+  import({with_steps(10, [](MadeUpTrace& trace) {
+            trace.load(150'000);
+            train(trace);
+          }).text()});
+  ASSERT_THAT(findings, testing::SizeIs(1));
+  EXPECT_EQ(findings[0].cause, "data_wait");
+  EXPECT_NEAR(*findings[0].share, (150.0 + 9 * 50) / 1600, 0.002);
+  EXPECT_THAT(findings[0].evidence, HasSubstr("no workers"));
+}
+
+TEST_F(Traces, OneStepIsEnough) {
+  import({with_steps(1, [](MadeUpTrace& trace) {
+            trace.load(100'000);
+            train(trace);
+          }).text()});
+  EXPECT_NEAR(*findings.at(0).share, 0.5, 0.001);
+  EXPECT_THAT(verdict, HasSubstr("up to 100 ms per step"));
+  EXPECT_THAT(verdict, HasSubstr("one step cannot show what recurs"));
+}
+
+TEST_F(Traces, GapsAfterASynchronisationAreOwedToIt) {
+  import({with_steps(3, [](MadeUpTrace& trace) {
+            trace.compute("aten::linear", "gemm", 50'000);
+            trace.synchronise();
+            trace.pass(25'000);
+            train(trace);
+          }).text()});
+  EXPECT_EQ(findings.at(0).title, "synchronisation in aten::item");
+  EXPECT_NEAR(*findings[0].share, 25.0 / 175, 0.002);
+}
+
+TEST_F(Traces, ShortKernelsWaitForTheirLaunchesWhateverSynchronises) {
+  import({with_steps(3, [](MadeUpTrace& trace) {
+            for (int i = 0; i < 50; ++i) trace.compute("aten::add", "elementwise", 2);
+            trace.synchronise();
+            trace.backward([&] { trace.compute("aten::mm", "gemm", 2); });
+            trace.update(2);
+          }).text()});
+  ASSERT_THAT(findings, testing::SizeIs(1));
+  EXPECT_EQ(findings[0].cause, "small_batches");
+  EXPECT_NEAR(*findings[0].share, 0.8, 0.01);
+}
+
+TEST_F(Traces, LongGapsNameTheWorkOfTheHost) {
+  import({with_steps(1, [](MadeUpTrace& trace) {
+            trace.annotate("<b>tokenize\\u001b", [&] { trace.pass(40'000); });
+            trace.compute("aten::linear", "gemm", 10);
+            trace.call("cudaMalloc", 20'000);
+            train(trace);
+          }).text()});
+  EXPECT_EQ(findings.at(0).title, "GPU waits for the host in <b>tokenize ");
+  EXPECT_EQ(findings.at(1).cause, "allocation");
+}
+
+TEST_F(Traces, OneRankOfManySaysWhatItCannotTell) {
+  const auto step = [](MadeUpTrace& trace) {
+    trace.compute("aten::linear", "gemm", 30'000);
+    trace.backward([&] {
+      const double end = trace.gpu_done() + 80'000;
+      trace.start_all_reduce(end);
+      trace.compute("aten::mm", "gemm", 60'000);
+      trace.all_reduce(end);
+    });
+    trace.update(10'000);
+  };
+  import({with_steps(3, step, MadeUpTrace(5, 64)).text()});
+  EXPECT_EQ(findings.at(0).cause, "unknown_wait");
+  EXPECT_NEAR(*findings[0].share, 20.0 / 120, 0.001);
+  EXPECT_THAT(verdict, HasSubstr("of which computing hides 75 %"));
+  EXPECT_THAT(verdict, HasSubstr("only 1 of 64 ranks"));
+  EXPECT_THAT(verdict, HasSubstr("a late rank cannot be told from a slow network"));
+}
+
+TEST_F(Traces, ALateRankIsNamedDespiteItsClock) {
+  import_two_ranks(3, {{{0, 30'000}, {0, 0}}}, 500);
+  ASSERT_THAT(findings, testing::SizeIs(1));
+  EXPECT_EQ(findings[0].cause, "slow_rank");
+  EXPECT_THAT(findings[0].ranks, ElementsAre(1));
+  EXPECT_EQ(traced.trace->matched_collectives, 6);
+  EXPECT_NEAR(traced.trace->ranks.at(1).clock_offset.count(), -7, 1e-6);
+  EXPECT_NEAR(traced.trace->ranks[1].caused_wait.count(), 0.09, 1e-4);
+}
+
+TEST_F(Traces, ASlowNetworkNamesNoRank) {
+  import_two_ranks(3, {}, 15'000);
+  ASSERT_THAT(findings, testing::SizeIs(1));
+  EXPECT_EQ(findings[0].cause, "network");
+  EXPECT_NEAR(*findings[0].share, 30.0 / 91, 0.001);
+}
+
+TEST_F(Traces, RanksThatAreLateInTurnAreNotTheNetwork) {
+  import_two_ranks(1, {{{0, 30'000}, {30'000, 0}}}, 500);
+  ASSERT_THAT(findings, testing::SizeIs(1));
+  EXPECT_EQ(findings[0].cause, "uneven_steps");
+}
+
+TEST_F(Traces, RanksOnProcessorsWaitForGloo) {
+  std::vector<std::string> texts;
+  for (const int rank : {0, 1}) {
+    const auto step = [&](MadeUpTrace& trace) {
+      const double end = trace.now() + 100'000;
+      trace.load(rank == 0 ? 60'000 : 0);
+      trace.span("cpu_op", "aten::linear", [&] { trace.pass(19'000); });
+      trace.backward([&] { trace.pass(20'000); });
+      trace.transfer("c10d::allreduce_", "gloo:all_reduce", end);
+      trace.annotate("Optimizer.step#SGD.step", [&] { trace.pass(100); });
+    };
+    texts.push_back(with_steps(3, step, MadeUpTrace(rank, 2)).text());
+  }
+  import(texts);
+  EXPECT_EQ(findings.at(0).title, "data wait on rank 0");
+  EXPECT_NEAR(*findings[0].share, 0.6, 0.005);
+}
+
+TEST_F(Traces, WithoutMarksTheOptimizerEndsTheStepsAlsoWithAClosure) {
+  MadeUpTrace trace;
+  for (int i = 0; i < 4; ++i) trace.annotate("Optimizer.step#Adam.step", [&] { train(trace); });
+  import({trace.text()});
+  EXPECT_EQ(traced.training->steps, 4);
+  EXPECT_NEAR(share(Activity::forward), 0.3, 1e-3);
+  EXPECT_NEAR(share(Activity::update), 0.1, 1e-3);
+}
+
+TEST_F(Traces, AGraphIsAPhaseOfItsOwn) {
+  import({with_steps(3, [](MadeUpTrace& trace) {
+            trace.launch("cudaGraphLaunch", "gemm", 50'000);
+          }).text()});
+  EXPECT_NEAR(share(Activity::graph_replay), 1, 1e-3);
+}
+
+TEST_F(Traces, ACutOffFileGivesItsCompleteSteps) {
+  const std::string text = with_steps(200, train).text();
+  const std::vector files = {importers::write_trace(folder.path() / "cut.json.gz", text)};
+  std::filesystem::resize_file(files[0], std::filesystem::file_size(files[0]) * 9 / 10);
+  load(importers::read_traces(files).at(0));
+  EXPECT_THAT(traced.training->steps, testing::AllOf(testing::Gt(100), testing::Lt(200)));
+  EXPECT_NEAR(share(Activity::backward), 0.6, 1e-4);
+  EXPECT_THAT(verdict, HasSubstr("cut.json.gz is cut off"));
+  EXPECT_THAT([&] { read({text.substr(0, 600)}); },
+              testing::ThrowsMessage<base::Error>(HasSubstr("before the end of its first step")));
+}
+
+TEST_F(Traces, AMeterOfTheSameTimeGivesJoulesToTheSameRecord) {
+  importers::Imported imported = read({with_steps(20, train).text()});
+  const importers::Kept first = keep(imported);
+  EXPECT_EQ(keep(imported).earlier, first.records.at(0));
+  std::string log = "timestamp, index, power.draw [W]\n";
+  for (int tenth = 0; tenth < 50; ++tenth)
+    log += fmt::format(
+        "2025/11/30 10:00:0{0}.{1}50, 0, 300.00 W\n"
+        "2025/11/30 10:00:0{0}.{1}50, 1, 70.00 W\n",
+        tenth / 10, tenth % 10);
+  importers::OldRun& trace = imported.file.runs.at(0);
+  EXPECT_FALSE(importers::add_meter_log(importers::read(log, "smi.csv", 3600).file.runs[0], trace));
+  ASSERT_TRUE(importers::add_meter_log(importers::read(log, "smi.csv", 0).file.runs[0], trace));
+  load(imported);
+  EXPECT_EQ(traced.file, first.records[0]);
+  EXPECT_NEAR(traced.cost().measured.value, 600, 0.1);
+  EXPECT_NEAR(traced.training->whole[Activity::backward].measured.value, 360, 0.1);
+  EXPECT_THAT(verdict, Not(HasSubstr("none in a trace")));
+}
+
+}  // namespace parajoule::summary::trace_text_test
