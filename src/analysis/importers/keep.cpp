@@ -198,8 +198,9 @@ std::string content_of(const OldRun& run) {
     content.add(reading.value.value_or(0));
     content.add(reading.gap.value_or(""));
   }
-  if (!run.steps.empty())
-    for (const store::Setting& setting : run.settings) content.add(setting.key + setting.value);
+  if (run.steps.empty()) return content.text();
+  for (const store::Setting& setting : run.settings) content.add(setting.key + setting.value);
+  for (const store::Note& note : run.notes) content.add(note.text);
   for (const store::Step& step : run.steps) content.add(step.seconds.count());
   return content.text();
 }

@@ -82,50 +82,95 @@ void align_clocks(std::span<const Match> matches, std::span<Time> shifts) {
   }
 }
 
+/// Divides the ranks' exposed time in matched collectives. The clocks are aligned.
+class WaitDivider {
+ public:
+  WaitDivider(std::span<const RankTrace> traces, std::span<const Time> shifts)
+      : traces_(traces), shifts_(shifts), ranks_(traces.size()) {
+    Time latest = traces[0].loop().begin + shifts[0];
+    for (std::size_t i = 0; i < traces.size(); ++i)
+      latest = std::max(latest, traces[i].loop().begin + shifts[i]);
+    for (std::size_t i = 0; i < traces.size(); ++i)
+      ranks_[i].head_start = latest - (traces[i].loop().begin + shifts[i]);
+  }
+
+  Time entry_of(const Member& member) const { return member.span.begin + shifts_[member.place]; }
+
+  /// Takes the matches in the order of time.
+  void add(const Match& match, Matching& matching) {
+    constexpr Time clock_error = 200 * microsecond;
+    const Member last =
+        std::ranges::max(match, {}, [&](const Member& member) { return entry_of(member); });
+    // Ranks that were never in it at the same time were in different collectives.
+    for (const auto& [place, span] : match)
+      if (span.end + shifts_[place] + clock_error < entry_of(last)) return;
+    ++matching.collectives;
+    store::TraceRank& late = matching.ranks[last.place];
+    ++late.times_last;
+    for (const auto& [place, span] : match) {
+      const RankTrace& trace = traces_[place];
+      RankWaits& rank = ranks_[place];
+      const Span waited{span.begin, std::min(span.end, entry_of(last) - shifts_[place])};
+      const Time exposed = time_within(trace.exposed, waited);
+      const Time for_start = span.begin < trace.steps.spans.front().end
+                                 ? std::min(exposed, rank.head_start - matching.start_waits[place])
+                                 : 0;
+      matching.start_waits[place] += for_start;
+      late.caused_wait += seconds_of(exposed - for_start);
+      rank.late.push_back(waited);
+      rank.matched.push_back(span);
+    }
+  }
+
+  void finish(Matching& matching) const {
+    base::Seconds all_late{0}, all_caused{0};
+    for (std::size_t i = 0; i < ranks_.size(); ++i) {
+      const Time late = exposed_in(i, ranks_[i].late);
+      matching.start_waits[i] = std::min(matching.start_waits[i], late);
+      store::TraceRank& rank = matching.ranks[i];
+      rank.late_wait = seconds_of(late - matching.start_waits[i]);
+      rank.transfer = seconds_of(exposed_in(i, ranks_[i].matched) - late);
+      all_late += rank.late_wait;
+      all_caused += rank.caused_wait;
+    }
+    // A wait in several collectives at once was blamed for each.
+    if (all_caused > all_late)
+      for (store::TraceRank& rank : matching.ranks) rank.caused_wait *= all_late / all_caused;
+  }
+
+ private:
+  struct RankWaits {
+    Time head_start = 0;  ///< by which its first step began before the last rank's
+    std::vector<Span> late, matched;
+  };
+
+  Time exposed_in(std::size_t place, const std::vector<Span>& spans) const {
+    Time sum = 0;
+    for (const Span span : union_of(spans)) sum += time_within(traces_[place].exposed, span);
+    return sum;
+  }
+
+  std::span<const RankTrace> traces_;
+  std::span<const Time> shifts_;
+  std::vector<RankWaits> ranks_;
+};
+
 }  // namespace
 
-void match_collectives(std::span<const RankTrace> ranks, std::span<Time> shifts,
-                       store::TraceFacts& facts) {
-  constexpr Time clock_error = 200 * microsecond;
-  const std::vector<Match> matches = matches_of(ranks);
-  if (matches.empty()) return;
+Matching match_collectives(std::span<const RankTrace> ranks, std::span<Time> shifts) {
+  Matching matching{.start_waits = std::vector<Time>(ranks.size())};
+  std::vector<Match> matches = matches_of(ranks);
+  if (matches.empty()) return matching;
   const std::vector<Time> by_wall_clock(shifts.begin(), shifts.end());
   align_clocks(matches, shifts);
   for (std::size_t i = 0; i < ranks.size(); ++i)
-    facts.ranks.push_back({.rank = ranks[i].rank.value_or(0),
-                           .clock_offset = seconds_of(shifts[i] - by_wall_clock[i])});
-  const auto entry = [&](const Member& member) { return member.span.begin + shifts[member.place]; };
-  const auto exit = [&](const Member& member) { return member.span.end + shifts[member.place]; };
-  std::vector<std::vector<Span>> late(ranks.size()), matched(ranks.size());
-  for (const Match& match : matches) {
-    const Member last = std::ranges::max(match, {}, entry);
-    // Ranks that were never in it at the same time were in different collectives.
-    if (exit(std::ranges::min(match, {}, exit)) + clock_error < entry(last)) continue;
-    ++facts.matched_collectives;
-    ++facts.ranks[last.place].times_last;
-    for (const auto& [place, span] : match) {
-      const Span waited{span.begin, std::min(span.end, entry(last) - shifts[place])};
-      facts.ranks[last.place].caused_wait += seconds_of(time_within(ranks[place].exposed, waited));
-      late[place].push_back(waited);
-      matched[place].push_back(span);
-    }
-  }
-  base::Seconds all_late{0}, all_caused{0};
-  for (std::size_t i = 0; i < ranks.size(); ++i) {
-    const auto exposed_in = [&](std::vector<Span> spans) {
-      Time sum = 0;
-      for (const Span span : union_of(std::move(spans))) sum += time_within(ranks[i].exposed, span);
-      return seconds_of(sum);
-    };
-    store::TraceRank& rank = facts.ranks[i];
-    rank.late_wait = exposed_in(std::move(late[i]));
-    rank.transfer = exposed_in(std::move(matched[i])) - rank.late_wait;
-    all_late += rank.late_wait;
-    all_caused += rank.caused_wait;
-  }
-  // A wait in several collectives at once was blamed for each.
-  if (all_caused > all_late)
-    for (store::TraceRank& rank : facts.ranks) rank.caused_wait *= all_late / all_caused;
+    matching.ranks.push_back({.rank = ranks[i].rank.value_or(0),
+                              .clock_offset = seconds_of(shifts[i] - by_wall_clock[i])});
+  WaitDivider divider(ranks, shifts);
+  std::ranges::sort(matches, {}, [&](const Match& match) { return divider.entry_of(match[0]); });
+  for (const Match& match : matches) divider.add(match, matching);
+  divider.finish(matching);
+  return matching;
 }
 
 }  // namespace parajoule::importers::kineto

@@ -51,7 +51,10 @@ class EventCollector {
     if (fields.ph != "X") return;
     const Category category = category_of(fields.cat);
     events_.has_python_stacks |= category == Category::python;
-    if (category == Category::other || category == Category::python) return;
+    events_.has_foreign_accelerator |= category == Category::foreign;
+    if (category == Category::other || category == Category::foreign ||
+        category == Category::python)
+      return;
     Name& name = name_of(fields.name);
     std::optional<Role>& role = name.roles.at(std::size_t(category));
     if (!role) role = role_of(category, fields.name);

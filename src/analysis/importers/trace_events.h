@@ -47,6 +47,7 @@ struct Events {
   Time base_time = 0;  ///< since 1970; the events' times count from it
   std::map<int, std::string> gpu_models = {};
   bool has_python_stacks = false;
+  bool has_foreign_accelerator = false;
   bool is_cut_off = false;
   std::int64_t damaged_events = 0;
   bool has_damaged_header = false;

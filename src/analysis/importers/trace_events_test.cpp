@@ -136,6 +136,16 @@ TEST(TraceFiles, ProgressReachesTheSizeOfPackedAndPlainFiles) {
   EXPECT_EQ(done, size_of_traces(files));
 }
 
+TEST(TraceFiles, ZstdIsUnpacked) {
+  const store::TemporaryFolder folder;
+  const std::string text = training(3);
+  // This frame has one raw block, as in RFC 8878.
+  std::string frame("\x28\xb5\x2f\xfd\x00\x50", 6);
+  for (const int shift : {0, 8, 16}) frame += char((text.size() << 3 | 1) >> shift);
+  write_trace(folder.path() / "t.json.zst", frame + text);
+  EXPECT_THAT(read_traces(traces_in(folder.path())).at(0).file.runs.at(0).steps, SizeIs(3));
+}
+
 TEST(TraceFiles, DamagedPackingIsRefused) {
   const store::TemporaryFolder folder;
   const std::vector files = {write_trace(folder.path() / "t.json.gz", training(3))};

@@ -110,7 +110,14 @@ std::string fingerprint_of(std::span<const RankTrace> job) {
 
 bool is_trace(const std::filesystem::path& file) {
   constexpr unsigned head_bytes = 64 << 10;
-  const std::string head = kineto::unpacked_head(file, head_bytes);
+  std::string head(head_bytes, '\0');
+  try {
+    head.resize(PackedFile(file).read(head));
+  } catch (const base::Error& error) {
+    if (error.fault != base::Fault::input) throw;
+    // A trace that cannot be read must not be left out of its job in silence.
+    return file.filename().string().find(".json") != std::string::npos;
+  }
   const auto has = [&](std::string_view key) { return head.find(key) != std::string::npos; };
   return base::trimmed(head).starts_with('{') &&
          (has("\"traceEvents\"") || has("\"deviceProperties\""));
@@ -122,7 +129,8 @@ std::vector<std::filesystem::path> traces_in(const std::filesystem::path& folder
   std::error_code error;
   for (fs::recursive_directory_iterator entry(folder, error), end;
        !error && entry != end && files.size() <= kineto::most_files; entry.increment(error))
-    if (entry->path().filename().string().find(".json") != std::string::npos && is_trace(*entry))
+    if (entry->path().filename().string().find(".json") != std::string::npos &&
+        !entry->is_directory(error) && is_trace(*entry))
       files.push_back(*entry);
   if (error || files.empty())
     throw base::Error(

@@ -52,10 +52,14 @@ class GpuClock {
   Time last_launch() const { return queue_.empty() ? 0 : queue_.back().begin; }
 
  private:
-  /// If the first known launch had to wait, the GPU was still at work from before the trace.
+  /// The kernels before the first known launch were launched before the trace began. If that launch
+  /// had to wait, the GPU was at such work until then, even if the trace lacks it.
   void begin_at(Time launch, Time begin) {
     has_launches_ = true;
-    if (begin - launch > millisecond) queue_ = {{0, begin}};
+    if (begin - launch > millisecond)
+      queue_ = {{0, begin}};
+    else if (!queue_.empty())
+      queue_ = {{0, std::min(begin, queue_.back().end)}};
   }
 
   std::deque<Span> queue_;  ///< from each launch to the end of all that was launched until then
@@ -73,6 +77,11 @@ class GapCauses {
     const std::vector<NamedSpan>& phases = trace_.steps.phases;
     const Lane lane = launch ? launch->lane : trace_.steps.lane;
     const Event* allocation = take_calls_until(gap, lane);
+    // Long after its launch, a kernel no longer waits for the host.
+    if (const Time queued = launch ? std::max(gap.begin, launch->end()) : gap.end;
+        gap.end - queued > millisecond)
+      tallies_[gap_kind::queued].add(events_.name_at(lane, launch->begin),
+                                     std::exchange(gap.end, queued) - queued);
     for (; phase_ < phases.size() && gap.length() > 0; ++phase_) {
       const auto& [name, span] = phases[phase_];
       const Span part{gap.begin, std::min(gap.end, span.end)};
@@ -240,8 +249,11 @@ void tally_activities(const Events& events, const EventList& activities, const G
 void reduce_on_gpu(const Events& events, RankTrace& trace) {
   trace.gpu = busiest_gpu(events);
   trace.facts.on_gpus = true;
-  if (const auto model = events.gpu_models.find(*trace.gpu); model != events.gpu_models.end())
-    trace.facts.gpu_model = stored_name(model->second);
+  // ROCm's kernels may have other numbers than the header's GPUs.
+  const auto model = events.gpu_models.find(*trace.gpu);
+  if (!events.gpu_models.empty())
+    trace.facts.gpu_model =
+        stored_name((model != events.gpu_models.end() ? model : events.gpu_models.begin())->second);
   const EventList& activities = events.activities.at(*trace.gpu);
   const GpuClock clock(events, activities);
   // Kineto writes the GPU's events last. A step is complete if a later one has a kernel.

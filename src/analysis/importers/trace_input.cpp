@@ -1,46 +1,11 @@
 #include "analysis/importers/trace_input.h"
 
-#include <algorithm>
-#include <cerrno>
-#include <cstring>
 #include <utility>
 
-#include <fmt/format.h>
-#include <zlib.h>
-
-#include "base/error.h"
-
 namespace parajoule::importers::kineto {
-namespace {
-
-using PackedFile = std::unique_ptr<gzFile_s, int (*)(gzFile)>;
-
-/// A pipe is not opened, because that could wait for ever.
-PackedFile open_packed(const std::filesystem::path& file) {
-  std::error_code unknown;
-  errno = EINVAL;
-  return {std::filesystem::is_regular_file(file, unknown) ? gzopen(file.c_str(), "rbe") : nullptr,
-          gzclose};
-}
-
-}  // namespace
-
-std::string unpacked_head(const std::filesystem::path& file, unsigned most) {
-  const PackedFile packed = open_packed(file);
-  std::string head(most, '\0');
-  head.resize(packed ? std::size_t(std::max(0, gzread(packed.get(), head.data(), most))) : 0);
-  return head;
-}
 
 Unpacker::Unpacker(const std::filesystem::path& file, std::function<void(std::int64_t)> progress)
-    : path_(file.string()), file_(open_packed(file)), progress_(std::move(progress)) {
-  constexpr unsigned read_bytes = 64 << 10;
-  if (!file_)
-    throw base::Error(base::Fault::input,
-                      fmt::format("cannot read '{}': {}", path_, std::strerror(errno)));
-  gzbuffer(file_.get(), read_bytes);
-  thread_ = std::thread([this] { unpack(); });
-}
+    : file_(file), progress_(std::move(progress)), thread_([this] { unpack(); }) {}
 
 Unpacker::~Unpacker() {
   {
@@ -60,10 +25,14 @@ void Unpacker::unpack() {
     if (must_stop_) return;
     Block& block = blocks_.at(filled_ % block_count);
     lock.unlock();
-    block.bytes.resize(block_bytes);
-    block.size = gzread(file_.get(), block.bytes.data(), block_bytes);
-    block.file_offset = gzoffset(file_.get());
-    if (block.size < 0) block.bytes = gzerror(file_.get(), nullptr);
+    try {
+      block.size = 0;
+      block.bytes.resize(block_bytes);
+      block.size = file_.read(block.bytes);
+      block.file_offset = file_.offset();
+    } catch (...) {
+      block.error = std::current_exception();
+    }
     has_more = block.size > 0;
     lock.lock();
     ++filled_;
@@ -79,12 +48,10 @@ std::string_view Unpacker::next() {
   const Block& block = blocks_.at(taken_++ % block_count);
   lock.unlock();
   changed_.notify_all();
-  has_ended_ = block.size <= 0;
-  if (block.size < 0)  // zlib's message begins with the path.
-    throw base::Error(base::Fault::input,
-                      fmt::format("cannot unpack {}; copy the file again", block.bytes));
+  has_ended_ = block.size == 0;
+  if (block.error) std::rethrow_exception(block.error);
   if (progress_) progress_(block.file_offset - std::exchange(told_offset_, block.file_offset));
-  return {block.bytes.data(), std::size_t(block.size)};
+  return {block.bytes.data(), block.size};
 }
 
 }  // namespace parajoule::importers::kineto

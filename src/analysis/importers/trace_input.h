@@ -1,50 +1,46 @@
 #pragma once
 
-// The text of a file that may be packed with gzip, in blocks.
+// The text of a file that may be packed, in blocks.
 
 #include <array>
 #include <condition_variable>
 #include <cstdint>
+#include <exception>
 #include <filesystem>
 #include <functional>
-#include <memory>
 #include <mutex>
 #include <string>
 #include <string_view>
 #include <thread>
 
-struct gzFile_s;
+#include "analysis/importers/packed_file.h"
 
 namespace parajoule::importers::kineto {
-
-/// Returns up to `most` bytes from the beginning of a regular file; none if it cannot be read.
-std::string unpacked_head(const std::filesystem::path& file, unsigned most);
 
 /// A thread of its own unpacks the next blocks while the caller parses.
 class Unpacker {
  public:
-  /// `progress` is told how many further bytes of the file were read. Throws Error{input}.
+  /// `progress` is told how many further bytes of the file were read.
   Unpacker(const std::filesystem::path& file, std::function<void(std::int64_t)> progress);
   ~Unpacker();
   Unpacker(const Unpacker&) = delete;
   Unpacker& operator=(const Unpacker&) = delete;
 
-  /// A block is valid until the next call. It is empty at the file's end, and where that is cut
-  /// off. Throws Error{input} if the file cannot be read, or its packed data is damaged.
+  /// A block is valid until the next call, and empty at the end. Throws as `PackedFile::read`.
   std::string_view next();
 
  private:
   struct Block {
     std::string bytes;
-    int size = 0;  ///< negative after an error, which `bytes` then describes
+    std::size_t size = 0;
+    std::exception_ptr error;
     std::int64_t file_offset = 0;
   };
   static constexpr std::size_t block_count = 4;
 
   void unpack();
 
-  std::string path_;
-  std::unique_ptr<gzFile_s, int (*)(gzFile_s*)> file_;
+  PackedFile file_;
   std::function<void(std::int64_t)> progress_;
   std::array<Block, block_count> blocks_;
   std::mutex mutex_;  ///< It guards the next three.

@@ -121,13 +121,15 @@ constexpr NameRule<std::string_view> library_rules[] = {{"fsdp2", "FSDP::"},
 Category category_of(std::string_view text) {
   using enum Category;
   constexpr std::pair<std::string_view, Category> categories[] = {
-      {"cpu_op", operation}, {"cuda_runtime", call},
-      {"kernel", kernel},    {"python_function", python},
-      {"cuda_driver", call}, {"user_annotation", annotation},
-      {"gpu_memcpy", copy},  {"gpu_memset", copy},
-      {"xpu_runtime", call}, {"Operator", operation},
-      {"Runtime", call},     {"Kernel", kernel},
-      {"Memcpy", copy},      {"Memset", copy}};
+      {"cpu_op", operation},   {"cuda_runtime", call},
+      {"kernel", kernel},      {"python_function", python},
+      {"cuda_driver", call},   {"user_annotation", annotation},
+      {"gpu_memcpy", copy},    {"gpu_memset", copy},
+      {"xpu_runtime", call},   {"mtia_runtime", foreign},
+      {"hpu_op", foreign},     {"privateuse1_runtime", foreign},
+      {"Operator", operation}, {"Runtime", call},
+      {"Kernel", kernel},      {"Memcpy", copy},
+      {"Memset", copy}};
   for (const auto& [name, category] : categories)
     if (name == text) return category;
   return other;
@@ -142,7 +144,12 @@ Role role_of(Category category, std::string_view name) {
 }
 
 std::string_view kind_of(std::string_view name) {
-  return meaning_of<std::string_view>(base::lower_case(name), kind_rules, "other");
+  constexpr std::string_view library = "fbgemm";  // Most of its kernels are no matrix products.
+  std::string letters = base::lower_case(name);
+  for (std::size_t at = letters.find(library); at != std::string::npos;
+       at = letters.find(library, at))
+    letters.erase(at, library.size());
+  return meaning_of<std::string_view>(letters, kind_rules, "other");
 }
 
 std::string_view collective_name(std::string_view name) {

@@ -8,7 +8,17 @@
 
 namespace parajoule::importers::kineto {
 
-enum class Category : std::uint8_t { other, operation, annotation, python, call, kernel, copy };
+/// `foreign` is a call for an accelerator that is no GPU.
+enum class Category : std::uint8_t {
+  other,
+  foreign,
+  operation,
+  annotation,
+  python,
+  call,
+  kernel,
+  copy
+};
 
 /// Takes an event's `cat`, in today's spelling or in that before PyTorch 1.12.
 Category category_of(std::string_view text);

@@ -27,16 +27,12 @@ Spans busy_on_host(const Events& events, Lane lane, Span loop) {
   return without(union_of(std::move(work)), union_of(std::move(calls)));
 }
 
-/// A trace does not show a thread's waiting. A pause between operators is taken for it if a
-/// transfer ends in the pause, and up to that end.
-Spans waits_on_host(const Spans& pauses, const EventList& transfers) {
-  std::vector<Span> waits;
-  for (const Event& transfer : transfers) {
-    const auto pause = std::ranges::lower_bound(pauses, transfer.end(), {}, &Span::end);
-    if (pause != pauses.end() && pause->begin < transfer.end())
-      waits.push_back({std::max(pause->begin, transfer.begin), transfer.end()});
-  }
-  return union_of(std::move(waits));
+/// A trace does not show a thread's waiting. It is taken to wait if a transfer is under way in a
+/// pause that is longer than Python needs between two operators.
+Spans waits_on_host(Spans pauses, const Spans& communication) {
+  constexpr Time shortest = 200 * microsecond;
+  std::erase_if(pauses, [](Span pause) { return pause.length() < shortest; });
+  return without(pauses, without(pauses, communication));
 }
 
 /// Returns the moment up to which a trace that is cut off has the loop's operators.
@@ -52,18 +48,18 @@ void reduce_on_host(const Events& events, RankTrace& trace) {
   trace.steps = steps_of(events, horizon_on_host(events));
   if (trace.steps.spans.empty()) return;
   const Span loop = trace.loop();
-  trace.exposed = waits_on_host(without({loop}, busy_on_host(events, trace.steps.lane, loop)),
-                                events.transfers);
-  Tally operators;
   Spans computing, communication;
-  for (const Event& event : beginning_in(events.operations, trace.steps.lane, loop)) {
-    operators.add(event.name, event.span().length() - time_within(trace.exposed, event.span()));
-    extend(computing, event.span());
-  }
   for (const Event& transfer : events.transfers) {
     extend(communication, transfer.span());
     add_collective({transfer.span(), 0, collective_name(events.names[transfer.name])},
                    transfer.begin, trace.steps, trace);
+  }
+  trace.exposed =
+      waits_on_host(without({loop}, busy_on_host(events, trace.steps.lane, loop)), communication);
+  Tally operators;
+  for (const Event& event : beginning_in(events.operations, trace.steps.lane, loop)) {
+    operators.add(event.name, event.span().length() - time_within(trace.exposed, event.span()));
+    extend(computing, event.span());
   }
   find_first_send(events, trace);
   store::TraceFacts& facts = trace.facts;
@@ -100,8 +96,10 @@ void add_warnings(const Events& events, RankTrace& trace) {
   if (events.activities.size() > 1)
     trace.warnings.push_back(fmt::format("uses {} GPUs, of which only the busiest counts, GPU {}",
                                          events.activities.size(), trace.gpu.value_or(0)));
-  if (!trace.gpu && !events.is_cut_off && !events.launches.empty())
-    trace.warnings.emplace_back("launches kernels, but has none, so the times are the host's");
+  if (!trace.gpu && !events.is_cut_off &&
+      (!events.launches.empty() || events.has_foreign_accelerator))
+    trace.warnings.emplace_back(
+        "uses an accelerator, but has no GPU's kernels, so the times are the host's");
 }
 
 void require_steps(const Events& events, const RankTrace& trace) {

@@ -71,10 +71,17 @@ void add_collective(Collective collective, Time started, const Steps& steps, Ran
 /// Sets `first_send` on the host's clock, and `sends_before_receiving`.
 void find_first_send(const Events& events, RankTrace& trace);
 
-/// Returns each rank's part in the collectives that all their members have, with the offsets that
-/// align the clocks. `shifts` bring the ranks' times to a common origin, and get those offsets.
-void match_collectives(std::span<const RankTrace> ranks, std::span<Time> shifts,
-                       store::TraceFacts& facts);  // trace_collectives.cpp
+struct Matching {
+  std::int64_t collectives = 0;
+  std::vector<store::TraceRank> ranks = {};  ///< empty if nothing matches
+  /// Each rank's waiting for one whose first step began later. That does not recur, and is often
+  /// owed to the profiler's own start, so it belongs neither to the loop nor to `ranks`.
+  std::vector<Time> start_waits = {};
+};
+
+/// `shifts` bring the ranks' times to a common origin, and are corrected to align the clocks.
+Matching match_collectives(std::span<const RankTrace> ranks,
+                           std::span<Time> shifts);  // trace_collectives.cpp
 
 /// `ranks` are sorted, and each has its number.
 OldRun run_of(std::span<const RankTrace> ranks);  // trace_run.cpp

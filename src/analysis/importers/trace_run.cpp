@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <functional>
 #include <map>
+#include <numeric>
 
 #include <fmt/format.h>
 
@@ -65,6 +66,19 @@ TraceFacts facts_of(std::span<const RankTrace> ranks) {
   all.gap_kinds = kinds_of(all.gaps);
   for (const auto list : lists) shorten(all.*list = merged(all.*list));
   return all;
+}
+
+void add_matching(const Matching& matching, TraceFacts& facts) {
+  facts.matched_collectives = matching.collectives;
+  facts.ranks = matching.ranks;
+  const base::Seconds start_wait =
+      seconds_of(std::reduce(matching.start_waits.begin(), matching.start_waits.end()));
+  if (start_wait <= base::Seconds(0)) return;
+  for (TraceItem& item : facts.collectives)
+    item.time *= 1 - start_wait / facts.exposed_communication;
+  for (const auto time :
+       {&TraceFacts::loop, &TraceFacts::exposed_communication, &TraceFacts::communication})
+    facts.*time -= start_wait;
 }
 
 /// Returns the ranks' stages if they are a pipeline. Its first stage sends before it receives, and
@@ -140,12 +154,14 @@ std::string name_of(std::span<const RankTrace> ranks) {
   const std::filesystem::path file =
       std::filesystem::absolute(ranks.front().path).lexically_normal();
   const std::string name = (ranks.size() > 1 ? file.parent_path() : file).filename().string();
-  const std::string stem = ranks.size() > 1 ? name : name.substr(0, name.find('.'));
+  const std::string stem =
+      ranks.size() > 1 ? name
+                       : name.substr(0, std::min(name.find(".pt.trace"), name.find(".json")));
   return stem.empty() ? "trace" : base::valid_utf8(stem);
 }
 
 void add_rank_settings(std::span<const RankTrace> ranks, std::span<const Time> shifts,
-                       OldRun& run) {
+                       std::span<const Time> start_waits, OldRun& run) {
   const std::vector<std::optional<int>> stages = stages_of(ranks, shifts);
   for (std::size_t i = 0; i < ranks.size(); ++i) {
     const RankTrace& trace = ranks[i];
@@ -158,6 +174,8 @@ void add_rank_settings(std::span<const RankTrace> ranks, std::span<const Time> s
         .stage = stages[i]};
     if (!trace.library.empty()) rank.facts.emplace("library", trace.library);
     if (trace.gpu) rank.facts.emplace("gpu_index", std::to_string(*trace.gpu));
+    if (start_waits[i] > 0)
+      rank.facts.emplace("start_wait_seconds", fmt::to_string(seconds_of(start_waits[i]).count()));
     measure::add_rank_settings(rank, "import", run.settings);
   }
 }
@@ -175,7 +193,7 @@ std::size_t common_steps(std::span<const RankTrace> ranks, OldRun& run) {
 }  // namespace
 
 OldRun run_of(std::span<const RankTrace> ranks) {
-  OldRun run{.name = name_of(ranks), .nodes = {unknown_node(0)}};
+  OldRun run{.name = name_of(ranks), .nodes = {unknown_node(0, "")}};
   for (const RankTrace& rank : ranks)
     for (const std::string& warning : rank.warnings)
       add_warning(run,
@@ -184,7 +202,8 @@ OldRun run_of(std::span<const RankTrace> ranks) {
   TraceFacts facts = facts_of(ranks);
   std::vector<Time> shifts;
   for (const RankTrace& rank : ranks) shifts.push_back(rank.base_time - ranks.front().start());
-  match_collectives(ranks, shifts, facts);
+  const Matching matching = match_collectives(ranks, shifts);
+  add_matching(matching, facts);
   Time earliest = 0;
   for (std::size_t i = 0; i < ranks.size(); ++i)
     earliest = std::min(earliest, ranks[i].loop().begin + shifts[i]);
@@ -192,7 +211,7 @@ OldRun run_of(std::span<const RankTrace> ranks) {
   const std::size_t steps = common_steps(ranks, run);
   for (std::size_t i = 0; i < ranks.size(); ++i)
     RowWriter(ranks[i], shifts[i] - earliest, run).add_steps(steps);
-  add_rank_settings(ranks, shifts, run);
+  add_rank_settings(ranks, shifts, matching.start_waits, run);
   set(run, "hardware", facts.gpu_model);
   std::ranges::move(store::settings_of(facts), std::back_inserter(run.settings));
   return run;

@@ -142,8 +142,9 @@ std::size_t next_event_in(std::string_view text) {
 }
 
 /// Parses the event that the window begins with. Returns false if it is damaged or incomplete.
-bool take_event(rapidjson::Reader& reader, TextWindow& window,
-                const std::function<void(const EventFields&)>& take) {
+/// Inlining the whole parser makes it much faster.
+[[gnu::flatten]] bool take_event(rapidjson::Reader& reader, TextWindow& window,
+                                 const std::function<void(const EventFields&)>& take) {
   constexpr unsigned flags = rapidjson::kParseInsituFlag | rapidjson::kParseStopWhenDoneFlag |
                              rapidjson::kParseNumbersAsStringsFlag |
                              rapidjson::kParseNanAndInfFlag | rapidjson::kParseTrailingCommasFlag;

@@ -15,7 +15,7 @@
 
 namespace parajoule::importers {
 
-/// Whether the file, packed or not, begins as a trace does. One that cannot be read does not.
+/// Whether the file, packed or not, begins as a trace does. If it cannot be read, its name decides.
 bool is_trace(const std::filesystem::path& file);
 
 /// Returns the traces in and below a folder. Throws Error{input} if there is none.

@@ -19,8 +19,11 @@ TraceItem first_of_kind(const std::vector<TraceItem>& items, std::string_view ki
   return found == items.end() ? TraceItem{.kind = std::string(kind)} : *found;
 }
 
-bool copies_to_gpu(std::string_view operation) {
-  return operation == "aten::to" || operation == "aten::copy_";
+/// Returns the remedy that fits the operator `behind` some gaps, or else that of the `situation`.
+std::string remedy_by_operator(const Run& run, std::string_view situation,
+                               const std::string& behind) {
+  if (behind == "aten::to" || behind == "aten::copy_") return remedy_for("blocking copy", run);
+  return remedy_for(behind == "aten::item" ? "synchronisation" : situation, run, behind);
 }
 
 /// `behind` is the operator or scope with the most of these gaps.
@@ -28,8 +31,8 @@ Finding worded_gaps(const Run& run, std::string_view kind, const std::string& be
   if (kind == gap_kind::synchronisation)
     return {.cause = "synchronisation",
             .title = "synchronisation in " + behind,
-            .evidence = "after the host had waited for it",
-            .remedy = remedy_for(copies_to_gpu(behind) ? "blocking copy" : kind, run, behind)};
+            .evidence = "after the host had waited for the GPU",
+            .remedy = remedy_by_operator(run, "synchronising operator", behind)};
   if (kind == gap_kind::allocation)
     return {.cause = "allocation",
             .title = "GPU waits for memory allocation",
@@ -39,7 +42,7 @@ Finding worded_gaps(const Run& run, std::string_view kind, const std::string& be
     return {.cause = "host_work",
             .title = "GPU waits for the host in " + behind,
             .evidence = "for over 1 ms at a time within the passes",
-            .remedy = remedy_for(kind, run, behind)};
+            .remedy = remedy_by_operator(run, kind, behind)};
   return {.cause = "small_batches",
           .title = "GPU waits for kernel launches",
           .evidence = "until the host had launched the next kernel",

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <numeric>
 
+#include <fmt/format.h>
+
 #include "analysis/run/block_waits.h"
 #include "analysis/run/loading.h"
 #include "analysis/run/slow_ranks.h"
@@ -126,6 +128,14 @@ Seconds latest_start(const RecordRows& rows, const Training& training) {
   return latest;
 }
 
+void set_start_wait_apart(std::size_t number, Seconds waited, RankSteps& steps) {
+  steps.times[number].whole -= waited;
+  steps.times[number].waited -= waited;
+  steps.waited_in_phases -= waited;
+  steps.waited_for_start = waited;
+  for (std::size_t i = 0; i < number; ++i) steps.waited_before_that += steps.times[i].waited;
+}
+
 /// Takes the waiting for the last rank's start out of the step in which that rank began. Only a
 /// long wait counts, so neither jitter nor a node's wrong clock makes one up.
 void set_late_start_apart(const ProcessRows& rows, Seconds latest, RankSteps& steps) {
@@ -133,17 +143,23 @@ void set_late_start_apart(const ProcessRows& rows, Seconds latest, RankSteps& st
   const auto number = std::size_t(
       std::ranges::upper_bound(rows.steps, latest, {}, &store::Step::seconds) - rows.steps.begin());
   if (rows.phases.empty() || number == rows.steps.size()) return;
-  StepTimes& step = steps.times[number];
+  const StepTimes& step = steps.times[number];
   const Seconds waited =
       std::min({latest - rows.phases.front().begin, step.waited, steps.waited_in_phases});
   const std::size_t middle = rows.steps.size() / 2;
   const Seconds usual_step = steps.times[middle].own() / double(rows.steps[middle].count);
-  if (waited <= std::max(shortest, usual_step)) return;
-  step.whole -= waited;
-  step.waited -= waited;
-  steps.waited_in_phases -= waited;
-  steps.waited_for_start = waited;
-  for (std::size_t i = 0; i < number; ++i) steps.waited_before_that += steps.times[i].waited;
+  if (waited > std::max(shortest, usual_step)) set_start_wait_apart(number, waited, steps);
+}
+
+/// A trace's matched collectives show exactly what a rank waited for.
+void divide_traced_waits(const RecordRows& rows, const Run& run, const Rank& rank,
+                         RankSteps& steps) {
+  const std::string key = fmt::format("process.{}.seen.start_wait_seconds", rank.process);
+  if (const Seconds waited(number_setting(rows.record, key).value_or(0)); waited > Seconds(0))
+    set_start_wait_apart(0, std::min({waited, steps.times[0].waited, steps.waited_in_phases}),
+                         steps);
+  if (const auto share = transfer_share(run, rank))
+    for (StepTimes& step : steps.times) step.transfer = step.waited * *share;
 }
 
 void insert_late_start(const RankSteps& steps, std::vector<Wait>& waits) {
@@ -436,9 +452,10 @@ void load_attribution(const RecordRows& rows, Run& run) {
   const Seconds latest = latest_start(rows, training);
   for (const Rank& rank : training.ranks) {
     steps.push_back(steps_of_rank(rows.of(rank), rows.within_attempt(span_of_rank(rank, run))));
-    set_late_start_apart(rows.of(rank), latest, steps.back());
-    if (const auto share = transfer_share(run, rank))
-      for (StepTimes& step : steps.back().times) step.transfer = step.waited * *share;
+    if (run.trace)
+      divide_traced_waits(rows, run, rank, steps.back());
+    else
+      set_late_start_apart(rows.of(rank), latest, steps.back());
   }
   const std::vector<RankWaits> waits = explain_waits(rows, steps, run);
   add_paces(rows, steps, training);

@@ -75,7 +75,7 @@ std::string_view trace_kind_title(std::string_view kind) {
   constexpr std::pair<std::string_view, std::string_view> titles[] = {
       {gap_kind::data_wait, "data wait"},    {gap_kind::between_steps, "between steps"},
       {gap_kind::allocation, "allocation"},  {gap_kind::host_work, "host's work"},
-      {gap_kind::launch, "kernel launches"}, {gap_kind::queued, "GPU's own latency"}};
+      {gap_kind::launch, "kernel launches"}, {gap_kind::queued, "queued kernels"}};
   for (const auto& [key, title] : titles)
     if (key == kind) return title;
   return kind;
@@ -112,6 +112,13 @@ std::vector<std::string> trace_doubts(const Run& run) {
   if (trace.begins_with_first_step)
     doubts.emplace_back(
         "the trace includes the first step; skip that with the profiler's schedule");
+  const auto queued =
+      std::ranges::find(trace.gap_kinds, store::gap_kind::queued, &store::TraceItem::kind);
+  if (queued != trace.gap_kinds.end() && share_of_trace(run, queued->time) > 2 * least_share)
+    doubts.push_back(
+        fmt::format("the GPU seems idle with kernels queued for {} of the loop; the trace may lack "
+                    "kernels, as of CUDA graphs, or another process used the GPU",
+                    percent_text(share_of_trace(run, queued->time))));
   if (trace.has_python_stacks && trace.on_gpus && share_of_trace(run, trace.idle) > least_share)
     doubts.emplace_back("with_stack=True slows the host, so the GPU idles less without it");
   return doubts;

@@ -43,9 +43,9 @@ Fact time_fact(const Version& version) {
   base::Seconds step{0};
   for (const RunDigest* run : version.runs)
     step += run->in_steps.time / (run->steps * double(work.size()));
-  fact.notes = {fmt::format("{} steps of {}",
-                            count_text(run::mean_count(work, run::WorkUnit::step)),
-                            terminal::step_time(step))};
+  const std::string steps = count_text(run::mean_count(work, run::WorkUnit::step));
+  fact.notes = {
+      fmt::format("{} step{} of {}", steps, steps == "1" ? "" : "s", terminal::step_time(step))};
   return fact;
 }
 

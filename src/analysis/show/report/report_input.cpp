@@ -375,6 +375,7 @@ void list_what_it_lacks(const ReportedRun& run, ReportInput& input) {
     lacks(run.point.devices == 0 ? "the record does not say how many GPUs or ranks took part"
                                  : "duration unknown, so no device hours");
   if (record.imported && record.imported->doubt) lacks(*record.imported->doubt);
+  if (run.rows.empty() && record.trace) return;
   if (run.rows.empty()) return lacks("no energy");
   for (const run::JobRecord& part : record.job.records)
     if (!part.missing_nodes.empty())

@@ -194,6 +194,51 @@ TEST_F(Traces, RanksThatAreLateInTurnAreNotTheNetwork) {
   EXPECT_EQ(findings[0].cause, "uneven_steps");
 }
 
+TEST_F(Traces, ARankWhoseProfilerBeginsLateIsNotSlow) {
+  std::vector<std::string> texts;
+  for (const int rank : {0, 1}) {
+    const auto step = [](MadeUpTrace& trace) {
+      train(trace);
+      trace.backward([&] { trace.all_reduce(1'181'000); });
+      trace.update(1000);
+    };
+    texts.push_back(with_steps(1, step, MadeUpTrace(rank, 2, 1e6 + rank * 80'000)).text());
+  }
+  import(texts);
+  EXPECT_THAT(findings, IsEmpty());
+  EXPECT_NEAR(traced.training->whole[Activity::wait_start].time.count(), 0.08, 1e-6);
+  EXPECT_NEAR(traced.trace->loop.count(), 2 * traced.training->loop().count(), 1e-6);
+}
+
+TEST_F(Traces, KernelsFromBeforeTheTraceAreNotOfItsFirstStep) {
+  MadeUpTrace trace;
+  trace.launch("cudaUntraced", "gemm", 50'000);
+  const auto step = [](MadeUpTrace& own) {
+    own.call("cudaDeviceSynchronize", own.gpu_done() - own.now());
+    train(own);
+  };
+  import({with_steps(1, step, trace).text()});
+  EXPECT_NEAR(traced.training->step().time.count(), 0.1, 1e-4);
+}
+
+TEST_F(Traces, RanksThatPassActivationsOnAreAPipeline) {
+  std::vector<std::string> texts;
+  for (const int stage : {2, 0, 1}) {
+    const auto step = [&](MadeUpTrace& trace) {
+      const double begin = trace.now();
+      if (stage > 0) trace.transfer("c10d::recv_", "gloo:recv", begin + stage * 10'000);
+      trace.span("cpu_op", "aten::linear", [&] { trace.pass(9900); });
+      trace.transfer("c10d::send", "gloo:send", begin + 30'000);
+      trace.backward([&] { trace.pass(100); });
+    };
+    texts.push_back(with_steps(3, step, MadeUpTrace(int(texts.size()), 3)).text());
+  }
+  import(texts);
+  EXPECT_EQ(traced.training->ranks.at(0).stage, 2);
+  EXPECT_EQ(traced.training->ranks.at(2).stage, 1);
+  EXPECT_EQ(findings.at(0).cause, "pipeline_bubble");
+}
+
 TEST_F(Traces, RanksOnProcessorsWaitForGloo) {
   std::vector<std::string> texts;
   for (const int rank : {0, 1}) {
