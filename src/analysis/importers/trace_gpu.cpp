@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <utility>
 
 #include "analysis/importers/trace_rank.h"
 #include "base/fnv.h"

@@ -1,6 +1,7 @@
 // A trace has no energy of its own. It takes that of a meter's log, cut to the trace's time.
 
 #include <algorithm>
+#include <cmath>
 #include <map>
 #include <set>
 

@@ -2,7 +2,8 @@
 
 #include <algorithm>
 #include <limits>
-#include <map>
+#include <span>
+#include <utility>
 
 #include "base/parse.h"
 

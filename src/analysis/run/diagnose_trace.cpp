@@ -1,6 +1,7 @@
 // The findings that only a trace allows: why a GPU has nothing to run within the passes.
 
 #include <algorithm>
+#include <cmath>
 
 #include <fmt/format.h>
 

@@ -127,6 +127,7 @@ RunFacts load_facts(const store::Reader& record) {
     facts.configuration.overlap = {*moment, record.last_seconds()};
   if (facts.header.kind == store::Kind::import) facts.imported = import_in(record);
   if (facts.imported) facts.trace = store::trace_facts_in(facts.settings);
+  if (facts.trace) facts.imported->has_gpus = facts.trace->on_gpus;
   for (const store::Node& node : record.rows<store::Node>()) facts.node_cpus.insert(node.cpus);
   return facts;
 }

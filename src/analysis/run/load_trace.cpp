@@ -19,7 +19,7 @@ std::map<Activity, base::Seconds> own_step_by_activity(const Rank& rank) {
 
 /// The rank that most of the waiting is for is slow if its own steps are longer too.
 std::optional<SlowRank> late_rank(const store::TraceFacts& trace, const Training& training) {
-  constexpr double most = 2.0 / 3;
+  constexpr double most = 0.8;
   if (!trace.explains_waits() || training.is_pipeline || training.ranks.size() < 2) return {};
   const store::TraceRank late = std::ranges::max(trace.ranks, {}, &store::TraceRank::caused_wait);
   base::Seconds waited{0};

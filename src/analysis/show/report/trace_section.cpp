@@ -1,6 +1,7 @@
 // What only a trace shows: the gaps between kernels, the costliest work, and who came late.
 
 #include <algorithm>
+#include <cmath>
 #include <functional>
 
 #include <fmt/format.h>

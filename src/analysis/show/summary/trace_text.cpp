@@ -1,6 +1,7 @@
 #include "analysis/show/summary/trace_text.h"
 
 #include <algorithm>
+#include <cmath>
 
 #include <fmt/format.h>
 

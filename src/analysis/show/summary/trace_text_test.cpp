@@ -255,6 +255,7 @@ TEST_F(Traces, RanksOnProcessorsWaitForGloo) {
   import(texts);
   EXPECT_EQ(findings.at(0).title, "data wait on rank 0");
   EXPECT_NEAR(*findings[0].share, 0.6, 0.005);
+  EXPECT_FALSE(traced.imported->has_gpus);
 }
 
 TEST_F(Traces, WithoutMarksTheOptimizerEndsTheStepsAlsoWithAClosure) {
