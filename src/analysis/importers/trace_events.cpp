@@ -49,7 +49,8 @@ class EventCollector {
 
   void add(const EventFields& fields) {
     if (fields.ph != "X") return;
-    const Category category = category_of(fields.cat);
+    const Category category =
+        fields.pid == process_without_kineto ? Category::operation : category_of(fields.cat);
     events_.has_python_stacks |= category == Category::python;
     events_.has_foreign_accelerator |= category == Category::foreign;
     if (category == Category::other || category == Category::foreign ||

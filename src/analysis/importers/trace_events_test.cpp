@@ -136,6 +136,16 @@ TEST(TraceFiles, ProgressReachesTheSizeOfPackedAndPlainFiles) {
   EXPECT_EQ(done, size_of_traces(files));
 }
 
+TEST(TraceFiles, APyTorchWithoutKinetoWritesABareArray) {
+  const store::TemporaryFolder folder;
+  write_trace(folder.path() / "t.json", R"([
+    {"name": "ProfilerStep#2", "ph": "X", "ts": 5, "dur": 900, "tid": 1, "pid": "CPU functions"},
+    {"name": "aten::mm", "ph": "X", "ts": 9, "dur": 800, "tid": 1, "pid": "CPU functions"}])");
+  const OldRun run = read_traces(traces_in(folder.path())).at(0).file.runs.at(0);
+  EXPECT_EQ(setting_of(run, "trace.computing_seconds"), "0.0008");
+  EXPECT_THAT(run.notes, SizeIs(0));
+}
+
 TEST(TraceFiles, ZstdIsUnpacked) {
   const store::TemporaryFolder folder;
   const std::string text = training(3);

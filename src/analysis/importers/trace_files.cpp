@@ -101,7 +101,9 @@ std::vector<std::vector<RankTrace>> jobs_of(std::vector<RankTrace> ranks) {
 /// The moments of the first steps tell a job from all others, however its files are packed.
 std::string fingerprint_of(std::span<const RankTrace> job) {
   std::uint64_t hash = base::fnv_offset_basis;
-  for (const RankTrace& rank : job) hash = base::fnv1a_round(hash, std::uint64_t(rank.start()));
+  for (const RankTrace& rank : job)
+    for (const Time moment : {rank.start(), rank.steps.spans.front().end})
+      hash = base::fnv1a_round(hash, std::uint64_t(moment));
   return fmt::format("{:016x}", hash);
 }
 
@@ -119,6 +121,7 @@ bool is_trace(const std::filesystem::path& file) {
     return file.filename().string().find(".json") != std::string::npos;
   }
   const auto has = [&](std::string_view key) { return head.find(key) != std::string::npos; };
+  if (head.starts_with('[')) return has(kineto::process_without_kineto);
   return base::trimmed(head).starts_with('{') &&
          (has("\"traceEvents\"") || has("\"deviceProperties\""));
 }

@@ -20,6 +20,9 @@ enum class Category : std::uint8_t {
   copy
 };
 
+/// A PyTorch without Kineto, such as Debian's, writes a bare array of events with this `pid`.
+inline constexpr std::string_view process_without_kineto = "CPU functions";
+
 /// Takes an event's `cat`, in today's spelling or in that before PyTorch 1.12.
 Category category_of(std::string_view text);
 

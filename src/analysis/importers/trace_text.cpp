@@ -124,7 +124,8 @@ std::optional<std::string> take_header(TextWindow& window) {
   constexpr std::string_view key = "\"traceEvents\"";
   while (window.grow()) {
     const std::string_view text = window.text();
-    const std::size_t bracket = text.find('[', text.find(key));
+    const bool is_bare_array = text.starts_with('[');
+    const std::size_t bracket = is_bare_array ? 0 : text.find('[', text.find(key));
     if (bracket == nowhere) continue;
     window.consume(bracket + 1);
     return std::string(text.substr(0, bracket + 1));
@@ -184,6 +185,7 @@ TraceOutline each_event(const std::function<std::string_view()>& next_block,
   while (window.grow()) {
   }
   outline.json += outline.is_cut_off ? "]}" : window.text();
+  if (outline.json.starts_with('[')) outline.json = "{}";
   return outline;
 }
 
