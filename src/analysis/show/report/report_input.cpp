@@ -301,7 +301,7 @@ void keep_for_predictions(const run::RunFacts& record, ReportInput& input) {
   if (!record.configuration.prediction.empty()) input.planned.emplace(id, record.file);
 }
 
-bool is_ours(const run::RunFacts& record) { return record.is_of_trainer() || record.is_command(); }
+bool is_ours(const run::RunFacts& record) { return record.is_of_trainer() || record.is_program(); }
 
 /// Whether a run is in no row, and why.
 bool is_left_out(const run::RunFacts& record, ReportInput& input) {
@@ -309,7 +309,7 @@ bool is_left_out(const run::RunFacts& record, ReportInput& input) {
   if (input.generations.contains(who) || input.continued.contains(record.header.id)) return true;
   const store::Standing standing = record.standing;
   const auto& imported = record.imported;
-  if (imported && (standing == store::Standing::done || imported->is_of_scheduler))
+  if (imported && !record.trace && (standing == store::Standing::done || imported->is_of_scheduler))
     input.logs[who] = log_of(record, imported->length);
   const run::Configuration& configuration = record.configuration;
   std::string why;
@@ -378,6 +378,7 @@ void list_what_it_lacks(const ReportedRun& run, ReportInput& input) {
     lacks(run.point.devices == 0 ? "the record does not say how many GPUs or ranks took part"
                                  : "duration unknown, so no device hours");
   if (record.imported && record.imported->doubt) lacks(*record.imported->doubt);
+  if (run.rows.empty() && record.trace) return;
   if (run.rows.empty()) return lacks("no energy");
   for (const run::JobRecord& part : record.job.records)
     if (!part.missing_nodes.empty())
