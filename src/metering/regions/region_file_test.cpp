@@ -25,7 +25,7 @@ struct RegionFileTest : testing::Test {
   }
 
   meter::MadeUpTree tree;
-  const auto made = RegionFile::make(tree.root(), Seconds(0));
+  std::unique_ptr<RegionFile> made = RegionFile::make(tree.root(), Seconds(0));
   RegionFile& file = *made;
   fs::path path = fs::directory_iterator(tree.root())->path();
   base::Descriptor reader{::open(path.c_str(), O_RDWR | O_CLOEXEC)};

@@ -1,7 +1,7 @@
 part(report SEQUENTIAL
   FILES command_arguments.cpp comparison.cpp coverage.cpp derived.cpp energy_curve.cpp energy_line.cpp
     find_predictions.cpp gnuplot.cpp intensity.cpp join_logs.cpp maps.cpp node_model.cpp profile.cpp ranks.cpp
-    report_input.cpp reported_run.cpp run_point.cpp run_profile.cpp scaling.cpp simulated_run.cpp
+    complete_input.cpp report_input.cpp reported_run.cpp run_point.cpp run_profile.cpp scaling.cpp simulated_run.cpp
     named_runs.cpp ranking.cpp target.cpp tidy.cpp whole_node.cpp
   COLD advice.cpp answer.cpp caveats.cpp cost.cpp digest.cpp findings.cpp hardware.cpp html.cpp inputs.cpp
     overview.cpp page.cpp plot.cpp power_section.cpp predictions.cpp published_section.cpp ranks_section.cpp
