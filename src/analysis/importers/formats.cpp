@@ -147,8 +147,8 @@ std::string fingerprint_of(std::string_view bytes) {
 }
 
 std::string known() {
-  std::string text;
-  for (const Format& format : all) text += (text.empty() ? "" : "; ") + std::string(format.what);
+  std::string text = "a trace of PyTorch's profiler";
+  for (const Format& format : all) text += "; " + std::string(format.what);
   return text;
 }
 

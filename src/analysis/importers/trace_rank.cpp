@@ -164,13 +164,16 @@ RankTrace reduce(const Events& events, const std::string& path) {
   facts.loop = seconds_of(loop.length());
   facts.exposed_communication = seconds_of(time_within(trace.exposed, loop));
   facts.idle = facts.loop - facts.computing - facts.exposed_communication - facts.copying;
-  std::map<std::string_view, store::TraceItem> collectives;
-  for (const Collective& collective : trace.collectives) {
-    store::TraceItem& item = collectives[collective.name];
-    item = {std::string(collective.name), "communication",
-            item.time + seconds_of(time_within(trace.exposed, collective.span)), item.count + 1};
+  // Collectives of one name may overlap, as gloo's buckets do.
+  std::map<std::string_view, std::vector<Span>> collectives;
+  for (const Collective& collective : trace.collectives)
+    collectives[collective.name].push_back(collective.span);
+  for (const auto& [name, spans] : collectives) {
+    Time exposed = 0;
+    for (const Span span : union_of(spans)) exposed += time_within(trace.exposed, span);
+    facts.collectives.push_back(
+        {std::string(name), "communication", seconds_of(exposed), std::ssize(spans)});
   }
-  for (const auto& [name, item] : collectives) facts.collectives.push_back(item);
   return trace;
 }
 

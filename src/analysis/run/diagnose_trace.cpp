@@ -50,6 +50,15 @@ Finding worded_gaps(const Run& run, std::string_view kind, const std::string& be
           .remedy = remedy_for("small batches on a GPU", run)};
 }
 
+/// A first call loads or compiles its kernels, and allocates. Such gaps do not come in each step,
+/// and a trace of one step without the profiler's schedule cannot show whether they would.
+bool may_be_warm_up(const Run& run, const TraceItem& all, const TraceItem& most) {
+  if (all.kind != gap_kind::host_work && all.kind != gap_kind::allocation) return false;
+  return run.training->steps == 1
+             ? run.trace->steps_from != "profiler" || run.trace->begins_with_first_step
+             : most.count < run.training->steps && 2 * most.time > all.time;
+}
+
 Finding gap_finding(const Run& run, std::string_view kind) {
   const TraceItem all = first_of_kind(run.trace->gap_kinds, kind);
   const TraceItem most = first_of_kind(run.trace->gaps, kind);
@@ -61,7 +70,16 @@ Finding gap_finding(const Run& run, std::string_view kind) {
                   std::ceil(double(all.count) / steps), finding.evidence, trace_item_title(most),
                   percent_text(all.time > base::Seconds(0) ? most.time / all.time : 0));
   const Cost loop = run.training->whole.sum(is_in_loop);
-  return costing(*run.training, loop * share_of_trace(run, all.time), finding);
+  constexpr double nearly_all = 0.9;
+  if (const std::string place = " in " + trace_item_title(most);
+      most.time < nearly_all * all.time && finding.title.ends_with(place))
+    finding.title.insert(finding.title.size() - place.size(), ", above all");
+  finding = costing(*run.training, loop * share_of_trace(run, all.time), finding);
+  if (may_be_warm_up(run, all, most)) {
+    finding.remedy = remedy_for("possible warm-up", run);
+    finding.saving.reset();
+  }
+  return finding;
 }
 
 void add_trace_evidence(const Run& run, Finding& finding) {

@@ -87,10 +87,11 @@ void add_recent_speed(const store::Reader& record, const Run& run, Recent& recen
              count.samples + double(step.samples),
              {std::min(count.span.begin, step.seconds), std::max(count.span.end, step.seconds)}};
   });
+  const bool is_waiting_for_steps =
+      store::may_be_running(run.standing) || run.job.attempts.back().hang.time > Seconds(0);
   for (auto& [process, count] : counts) {
     const Seconds overdue = Seconds(2) + 2 * count.span.length() / std::max(1.0, count.steps - 1);
-    if (store::may_be_running(run.standing) && recent.now - count.span.end > overdue)
-      count.span.end = recent.now;
+    if (is_waiting_for_steps && recent.now - count.span.end > overdue) count.span.end = recent.now;
     if (count.span.length() <= Seconds(0)) continue;
     const double speed = (count.steps - 1) / count.span.length().count();
     recent.steps_per_second = std::max(recent.steps_per_second, speed);

@@ -129,6 +129,7 @@ constexpr Remedy remedies[] = {
     {"synchronising operator", "", "avoid {} in the steps, because it waits for the GPU"},
     {"allocation", "", "set PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True; avoid empty_cache()"},
     {"host_work", "", "shorten the host's work in {}, or do it ahead of time"},
+    {"possible warm-up", "", "record several later steps, because this may be only warm-up"},
     {"traces of some ranks", "",
      "import the traces of all ranks, to tell a late rank from the network"},
     {"float32", "transformers", "set bf16=True, or tf32=True"},

@@ -152,6 +152,18 @@ TEST_F(Traces, LongGapsNameTheWorkOfTheHost) {
   EXPECT_EQ(findings.at(1).cause, "allocation");
 }
 
+TEST_F(Traces, AGapOfOnlyOneStepMayBeWarmUp) {
+  int step = 0;
+  import({with_steps(3, [&](MadeUpTrace& trace) {
+            if (step++ == 0) trace.annotate("load kernels", [&] { trace.pass(400'000); });
+            trace.compute("aten::linear", "gemm", 10);
+            train(trace);
+          }).text()});
+  EXPECT_EQ(findings.at(0).cause, "host_work");
+  EXPECT_THAT(findings.at(0).remedy, HasSubstr("may be only warm-up"));
+  EXPECT_FALSE(findings.at(0).saving);
+}
+
 TEST_F(Traces, OneRankOfManySaysWhatItCannotTell) {
   const auto step = [](MadeUpTrace& trace) {
     trace.compute("aten::linear", "gemm", 30'000);
