@@ -20,6 +20,7 @@
 #include "apps/cli/commands.h"
 #include "apps/cli/job_length.h"
 #include "apps/cli/notation.h"
+#include "apps/cli/path_or_run.h"
 #include "base/error.h"
 #include "base/text.h"
 #include "metering/store/folder.h"
@@ -80,8 +81,7 @@ report::Request request_of(const ReportArguments& arguments, report::ReportInput
 
 /// A word that is no file or folder names a run, as for `runs show`.
 std::filesystem::path input_path(const std::string& word, const std::string& records) {
-  std::error_code failed;
-  if (std::filesystem::exists(word, failed)) return word;
+  if (means_path(word, records)) return word;
   // The published runs come with the program, so that their name works outside the source tree too.
   if (word.starts_with("published/")) return launch::installed(word).value_or(word);
   try {
@@ -154,8 +154,8 @@ std::string finished_files(const ReportArguments& arguments) {
     }
   };
   std::vector<std::string> inputs = arguments.inputs;
-  if (!std::ranges::all_of(inputs,
-                           [&](const std::string& word) { return fs::exists(word, failed); }))
+  if (!std::ranges::all_of(
+          inputs, [&](const std::string& word) { return means_path(word, arguments.records); }))
     inputs.push_back(store::records_folder(arguments.records));
   for (const std::string& input : inputs) {
     if (!fs::is_directory(input, failed)) add(input);

@@ -21,6 +21,7 @@
 #include "analysis/show/summary/run_text.h"
 #include "analysis/show/summary/told.h"
 #include "apps/cli/job_length.h"
+#include "apps/cli/path_or_run.h"
 #include "base/error.h"
 #include "base/nearest.h"
 #include "base/shell.h"
@@ -58,7 +59,7 @@ struct ComparedSide {
 ComparedSide side_of(const std::string& records, const std::string& side,
                      std::vector<report::SimulatedRun>& simulated) {
   report::ReportInput input;
-  if (std::error_code failed; std::filesystem::exists(side, failed))
+  if (means_path(side, records))
     report::add_path(side, input);
   else
     report::add_named_runs(named_record(records, side), side, input);
