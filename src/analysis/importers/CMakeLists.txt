@@ -3,7 +3,8 @@ part(importers
         rounds.cpp sacct.cpp sacct_energy.cpp sacct_sharing.cpp sensors.cpp study.cpp zeus.cpp
         aligned.cpp log_nodes.cpp nvidia_smi_forms.cpp untangle.cpp upgrade.cpp
         packed_file.cpp trace_collectives.cpp trace_files.cpp trace_meter.cpp trace_names.cpp trace_run.cpp
-  FAST trace_events.cpp trace_gpu.cpp trace_input.cpp trace_rank.cpp trace_spans.cpp trace_steps.cpp
+  FAST trace_events.cpp trace_gpu.cpp trace_horizon.cpp trace_input.cpp trace_rank.cpp trace_spans.cpp
+       trace_steps.cpp
        trace_text.cpp
   USES base energy measure meter results statistics store tables
   LINKS trace_libraries

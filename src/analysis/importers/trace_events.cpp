@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <limits>
 #include <tuple>
 #include <unordered_map>
@@ -18,8 +19,8 @@ namespace {
 
 constexpr std::int64_t most_events = 100'000'000;  // that are kept
 constexpr std::size_t most_name_bytes = std::size_t(256) << 20;
-/// These bounds keep sums of times within 64 bits. The first is in the year 2096.
-constexpr Time latest_moment = 4'000'000'000'000'000'000, longest_event = 1'000'000'000'000'000;
+/// These bounds keep sums of times within 64 bits. They are the year 2096, and about a day.
+constexpr Time latest_moment = 4'000'000'000'000'000'000, longest_event = 100'000'000'000'000;
 
 /// Reads microseconds. A double could not hold the nanoseconds of a moment.
 std::optional<Time> time_in(std::string_view text, Time most) {
@@ -37,6 +38,17 @@ std::optional<Time> time_in(std::string_view text, Time most) {
   return {};
 }
 
+/// A program that rewrites a trace may turn 12 into 12.0.
+std::string_view without_zero_fraction(std::string_view number) {
+  const std::size_t last = number.find_last_not_of('0');
+  return last != std::string_view::npos && number[last] == '.' ? number.substr(0, last) : number;
+}
+
+template <class Integer>
+Integer integer_in(std::string_view text) {
+  return base::parse_number<Integer>(without_zero_fraction(text)).value_or(0);
+}
+
 bool is_within(const Event& inner, const Event& outer) {
   return inner.lane == outer.lane && outer.span().contains(inner.begin) &&
          inner.length <= outer.length;
@@ -49,6 +61,7 @@ class EventCollector {
 
   void add(const EventFields& fields) {
     if (fields.ph != "X") return;
+    has_closing_span_ |= fields.cat == "Trace";
     const Category category =
         fields.pid == process_without_kineto ? Category::operation : category_of(fields.cat);
     events_.has_python_stacks |= category == Category::python;
@@ -66,18 +79,20 @@ class EventCollector {
       ++events_.damaged_events;
       return;
     }
-    const Event event{
-        .begin = *begin,
-        .length = float(*length),
-        .name = name.id,
-        .correlation = std::uint32_t(base::parse_number<Time>(fields.correlation).value_or(0)),
-        .lane = lane_of(fields.tid),
-        .role = *role};
+    const Event event{.begin = *begin,
+                      .length = float(*length),
+                      .name = name.id,
+                      .correlation = std::uint32_t(integer_in<Time>(fields.correlation)),
+                      .lane = lane_of(without_zero_fraction(fields.tid)),
+                      .role = *role};
     if (category == Category::kernel || category == Category::copy)
       add_activity(event, fields);
     else
       add_to_host(event);
   }
+
+  /// Whether the profiler's own span has followed the last event that was kept.
+  bool has_closing_span() const { return has_closing_span_; }
 
  private:
   struct Name {
@@ -112,17 +127,18 @@ class EventCollector {
   void keep(const Event& event, EventList& list) {
     if (++kept_ > most_events) throw refusal(fmt::format("{} operators and kernels", most_events));
     list.push_back(event);
+    has_closing_span_ = false;
   }
 
   /// An activity's `pid` is its GPU. CUPTI gives the time 0 to one that it could not time.
   void add_activity(const Event& event, const EventFields& fields) {
     if (event.begin == 0) return;
-    keep(event, events_.activities[base::parse_number<int>(fields.pid).value_or(0)]);
+    keep(event, events_.activities[integer_in<int>(fields.pid)]);
     if (event.role != Role::communication || fields.collective.empty()) return;
     events_.collectives[event.correlation] = {
         .name = name_of(fields.collective).id,
         .group = name_of(fmt::format("{} {}", fields.group_name, fields.group_ranks)).id,
-        .group_size = base::parse_number<int>(fields.group_size).value_or(0)};
+        .group_size = integer_in<int>(fields.group_size)};
   }
 
   /// Most operators are called by others. Dropping them at once halves the memory.
@@ -153,11 +169,17 @@ class EventCollector {
   Lane last_lane_ = 0;
   Event last_operation_, last_node_;
   std::int64_t kept_ = 0;
+  bool has_closing_span_ = false;
 };
 
 /// Returns -1 unless the member is a whole number from 0 to `most`.
 std::int64_t count_in(const nlohmann::json& object, const char* key, std::int64_t most) {
   const auto found = object.find(key);
+  if (found != object.end() && found->is_number_float()) {
+    const auto number = found->get<double>();
+    const bool is_count = number >= 0 && number <= double(most) && number == std::floor(number);
+    return is_count ? std::int64_t(number) : -1;
+  }
   const bool fits = found != object.end() && found->is_number_unsigned() &&
                     found->get<std::uint64_t>() <= std::uint64_t(most);
   return fits ? found->get<std::int64_t>() : -1;
@@ -176,6 +198,28 @@ void read_header(const std::string& text, Events& events) {
     for (const nlohmann::json& device : *devices)
       if (const auto name = device.find("name"); name != device.end() && name->is_string())
         events.gpu_models[int(count_in(device, "id", most_ranks))] = name->get<std::string>();
+}
+
+/// Skips the host's events that begin over a day away from the middle half of them. The time 0
+/// stands for a missing one, unless the trace begins about then.
+void skip_stray_events(Events& events) {
+  constexpr Time hour = Time(3600) * 1000 * millisecond, day = 24 * hour;
+  constexpr std::size_t most_samples = 1000;
+  const std::array lists = {&events.operations, &events.scopes, &events.steps, &events.transfers};
+  std::vector<Time> begins;
+  for (const EventList* list : lists)
+    for (std::size_t i = 0; i < list->size(); i += 1 + list->size() / most_samples)
+      begins.push_back((*list)[i].begin);
+  if (begins.empty()) return;
+  std::ranges::sort(begins);
+  const std::size_t quarter = begins.size() / 4;
+  const Span middle{begins[quarter], begins[begins.size() - 1 - quarter]};
+  const auto is_stray = [&](const Event& event) {
+    return event.begin < middle.begin - (event.begin == 0 ? hour : day) ||
+           event.begin > middle.end + day;
+  };
+  for (EventList* list : lists)
+    events.damaged_events += std::int64_t(std::erase_if(*list, is_stray));
 }
 
 void sort_by(EventList& events, const auto& key) {
@@ -230,8 +274,10 @@ Events parse_events(const std::function<std::string_view()>& next_block, const s
   const TraceOutline outline = each_event(
       next_block, [&](const EventFields& fields) { collector.add(fields); }, path);
   events.is_cut_off = outline.is_cut_off;
+  events.lacks_events = outline.is_cut_off && !collector.has_closing_span();
   events.damaged_events += outline.damaged_events;
   read_header(outline.json, events);
+  skip_stray_events(events);
   sort_events(events);
   return events;
 }

@@ -50,6 +50,7 @@ struct Events {
   bool has_python_stacks = false;
   bool has_foreign_accelerator = false;
   bool is_cut_off = false;
+  bool lacks_events = false;  ///< It is cut off before the span with which Kineto ends the events.
   std::int64_t damaged_events = 0;
   bool has_damaged_header = false;
 

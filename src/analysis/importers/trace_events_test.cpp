@@ -89,6 +89,21 @@ TEST(TraceEvents, DamagedEventsAreCountedAndSkipped) {
   EXPECT_EQ(stored_name(events.names[events.operations[0].name]), "aten::a b\uFFFD");
 }
 
+TEST(TraceEvents, IntegersMayHaveAPoint) {
+  const Events events = parsed(R"({"distributedInfo": {"rank": 3.0}, "traceEvents": [
+    {"ph": "X", "cat": "kernel", "name": "k", "pid": 2.0, "ts": 5.0, "dur": 1.0,
+     "args": {"correlation": 120.0}}]})");
+  EXPECT_EQ(events.rank, 3);
+  EXPECT_EQ(events.activities.at(2).at(0).correlation, 120U);
+}
+
+TEST(TraceEvents, ACutAfterTheProfilersOwnSpanLosesNoEvent) {
+  const std::string span = R"({"ph": "X", "cat": "Trace", "ts": 0, "dur": 9})";
+  const auto cut = [](const std::string& text) { return parsed(text.substr(0, text.size() - 2)); };
+  EXPECT_FALSE(cut(with_events({operation("aten::a", "1"), span})).lacks_events);
+  EXPECT_TRUE(cut(with_events({span, operation("aten::a", "1")})).lacks_events);
+}
+
 TEST(TraceEvents, TheRankMayFollowTheEvents) {
   EXPECT_EQ(parsed(R"({"traceEvents": [], "distributedInfo": {"rank": 3}})").rank, 3);
   EXPECT_TRUE(parsed(R"({"note": unquoted, "traceEvents": []})").has_damaged_header);
@@ -144,6 +159,23 @@ TEST(TraceFiles, APyTorchWithoutKinetoWritesABareArray) {
   const OldRun run = read_traces(traces_in(folder.path())).at(0).file.runs.at(0);
   EXPECT_EQ(setting_of(run, "trace.computing_seconds"), "0.0008");
   EXPECT_THAT(run.notes, SizeIs(0));
+}
+
+TEST(TraceFiles, DamagedFilesAndLogsAreNamedAndTheRestIsRead) {
+  const store::TemporaryFolder folder;
+  write_trace(folder.path() / "a.json", training(2));
+  write_trace(folder.path() / "b.json", "");
+  write_trace(folder.path() / "c.json", training(2).substr(0, 12));
+  write_trace(folder.path() / "d.json", "\xff\xfe{");
+  write_trace(folder.path() / "power.csv", "timestamp, index, power.draw [W]\n");
+  write_trace(folder.path() / "notes.txt", "a first try");
+  std::vector<std::string> left_out;
+  const auto note = [&](const std::string& problem) { left_out.push_back(problem); };
+  EXPECT_THAT(read_traces(traces_in(folder.path()), {}, note), SizeIs(1));
+  EXPECT_THAT(left_out,
+              testing::ElementsAre(HasSubstr("b.json' is empty"), HasSubstr("c.json' is cut off"),
+                                   HasSubstr("d.json' is UTF-16")));
+  EXPECT_THAT(logs_in(folder.path()), testing::ElementsAre(folder.path() / "power.csv"));
 }
 
 TEST(TraceFiles, ZstdIsUnpacked) {

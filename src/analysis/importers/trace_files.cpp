@@ -4,6 +4,8 @@
 #include <atomic>
 #include <future>
 #include <mutex>
+#include <numeric>
+#include <set>
 #include <thread>
 
 #include <fmt/format.h>
@@ -16,6 +18,7 @@
 #include "base/fnv.h"
 #include "base/parse.h"
 #include "base/text.h"
+#include "base/utf8.h"
 
 namespace parajoule::importers {
 namespace kineto {
@@ -23,6 +26,7 @@ namespace {
 
 constexpr std::size_t most_files = 4096;
 constexpr std::uintmax_t most_file_bytes = std::uintmax_t(64) << 30;
+constexpr std::size_t head_bytes = 64 << 10;
 constexpr Format trace_format{"pytorch", "trace of PyTorch's profiler", nullptr, nullptr};
 
 /// Returns the 3 of `rank3` or `rank-3` in a file's name.
@@ -50,9 +54,12 @@ std::size_t usable_cores() {
                                                              : std::thread::hardware_concurrency();
 }
 
+/// Leaves out the files that cannot be read, and sets `problems` to their causes.
 std::vector<RankTrace> read_ranks(std::span<const std::filesystem::path> files,
-                                  const std::function<void(std::int64_t)>& progress) {
+                                  const std::function<void(std::int64_t)>& progress,
+                                  std::vector<std::string>& problems) {
   std::vector<RankTrace> ranks(files.size());
+  problems.assign(files.size(), "");
   std::atomic<std::size_t> next = 0;
   std::mutex progress_mutex;
   std::int64_t done = 0;
@@ -60,10 +67,17 @@ std::vector<RankTrace> read_ranks(std::span<const std::filesystem::path> files,
     const std::scoped_lock lock(progress_mutex);
     if (progress) progress(done += bytes);
   };
+  const auto read_file = [&](std::size_t place) {
+    try {
+      ranks[place] = read_rank(files[place], count);
+    } catch (const base::Error& error) {
+      if (error.fault != base::Fault::input) throw;
+      problems[place] = error.what();
+    }
+  };
   const auto work = [&] {
     try {
-      for (std::size_t i = next++; i < files.size(); i = next++)
-        ranks[i] = read_rank(files[i], count);
+      for (std::size_t i = next++; i < files.size(); i = next++) read_file(i);
     } catch (...) {
       next = files.size();
       throw;
@@ -73,29 +87,113 @@ std::vector<RankTrace> read_ranks(std::span<const std::filesystem::path> files,
       std::clamp<std::size_t>(usable_cores(), 1, std::max<std::size_t>(1, files.size())));
   for (std::future<void>& worker : workers) worker = std::async(std::launch::async, work);
   for (std::future<void>& worker : workers) worker.get();
+  std::erase_if(ranks, [](const RankTrace& rank) { return rank.steps.spans.empty(); });
+  std::erase(problems, "");
   return ranks;
 }
 
-/// A profiler with a schedule writes a file for each rank in each of its cycles.
-bool belongs_to(const RankTrace& trace, std::span<const RankTrace> job) {
+/// Two traces that may be of one job, by their places in the order of their starts.
+struct Neighbours {
+  Time apart;
+  std::size_t earlier, later;
+};
+
+/// Returns the nearest first. A profiler with a schedule writes a file for each rank in each of its
+/// cycles, which their first steps tell apart.
+std::vector<Neighbours> neighbours_in(std::span<const RankTrace> ranks) {
   constexpr Time most_apart = Time(3600) * 1000 * millisecond;
-  const RankTrace& first = job.front();
-  return trace.world_size == first.world_size &&
-         trace.steps.first_number == first.steps.first_number &&
-         trace.start() - first.start() < most_apart &&
-         std::ranges::find(job, trace.rank, &RankTrace::rank) == job.end();
+  constexpr std::size_t most_of_a_trace = 256;
+  std::vector<Neighbours> pairs;
+  for (std::size_t i = 0; i < ranks.size(); ++i)
+    for (std::size_t j = i + 1, found = 0; j < ranks.size() && found < most_of_a_trace; ++j) {
+      const Time apart = ranks[j].start() - ranks[i].start();
+      if (apart >= most_apart) break;
+      if (ranks[i].rank == ranks[j].rank || ranks[i].world_size != ranks[j].world_size ||
+          ranks[i].steps.first_number != ranks[j].steps.first_number)
+        continue;
+      pairs.push_back({apart, i, j});
+      ++found;
+    }
+  std::ranges::stable_sort(pairs, {}, &Neighbours::apart);
+  return pairs;
 }
 
+/// Each trace begins as a job of its own. The nearest jobs are joined, unless they share a rank.
 std::vector<std::vector<RankTrace>> jobs_of(std::vector<RankTrace> ranks) {
   std::ranges::stable_sort(ranks, {}, &RankTrace::start);
-  std::vector<std::vector<RankTrace>> jobs;
-  for (RankTrace& trace : ranks) {
-    const auto job = std::ranges::find_if(
-        jobs, [&](const std::vector<RankTrace>& each) { return belongs_to(trace, each); });
-    (job == jobs.end() ? jobs.emplace_back() : *job).push_back(std::move(trace));
+  std::vector<std::size_t> job_of(ranks.size());
+  std::iota(job_of.begin(), job_of.end(), 0);
+  std::vector<std::set<int>> members;
+  for (const RankTrace& trace : ranks) members.push_back({trace.rank.value_or(0)});
+  for (const Neighbours& pair : neighbours_in(ranks)) {
+    const std::size_t kept = std::min(job_of[pair.earlier], job_of[pair.later]);
+    const std::size_t joined = std::max(job_of[pair.earlier], job_of[pair.later]);
+    if (std::ranges::any_of(members[joined],
+                            [&](int rank) { return members[kept].contains(rank); }))
+      continue;
+    members[kept].merge(members[joined]);
+    std::ranges::replace(job_of, joined, kept);
   }
+  std::vector<std::vector<RankTrace>> jobs(ranks.size());
+  for (std::size_t i = 0; i < ranks.size(); ++i) jobs[job_of[i]].push_back(std::move(ranks[i]));
+  std::erase_if(jobs, [](const std::vector<RankTrace>& job) { return job.empty(); });
   for (std::vector<RankTrace>& job : jobs) std::ranges::sort(job, {}, &RankTrace::rank);
   return jobs;
+}
+
+/// Beside ranks with complete steps, one with only step times would seem never to wait. Returns
+/// the warnings of those that are left out.
+std::vector<std::string> leave_out_cut_ranks(std::vector<RankTrace>& job) {
+  std::vector<std::string> problems;
+  if (std::ranges::all_of(job, &RankTrace::has_only_step_times)) return problems;
+  for (const RankTrace& rank : job)
+    if (rank.has_only_step_times)
+      problems.push_back(fmt::format("'{}' {}", rank.path, rank.warnings.front()));
+  std::erase_if(job, [](const RankTrace& rank) { return rank.has_only_step_times; });
+  return problems;
+}
+
+/// Throws as `PackedFile::read`.
+std::string head_of(const std::filesystem::path& file) {
+  std::string head(head_bytes, '\0');
+  head.resize(PackedFile(file).read(head));
+  return head;
+}
+
+/// Whether a file that is named like a trace begins neither as JSON does, nor as another tool's
+/// log, or is an object that ends early. macOS hides its own data in files such as `._a.json`.
+bool seems_damaged(const std::filesystem::path& file, std::string_view head) {
+  const std::string name = file.filename().string();
+  if (name.find(".json") == std::string::npos || name.starts_with('.')) return false;
+  const std::string_view text = base::trimmed(head);
+  if (text.starts_with('{')) return head.size() < head_bytes && !text.ends_with('}');
+  return !text.starts_with('[') && format_of(head) == nullptr;
+}
+
+bool is_log(const std::filesystem::path& file) {
+  const std::filesystem::path ending = file.extension();
+  if (ending != ".csv" && ending != ".log" && ending != ".txt" && ending != ".hdf5") return false;
+  try {
+    return format_of(head_of(file)) != nullptr;
+  } catch (const base::Error&) {
+    return false;  // Nobody has asked for this file.
+  }
+}
+
+/// Returns the wanted files in and below a folder, but at most one past the limit.
+std::vector<std::filesystem::path> files_in(const std::filesystem::path& folder,
+                                            bool (*is_wanted)(const std::filesystem::path&)) {
+  std::vector<std::filesystem::path> files;
+  std::error_code error;
+  for (std::filesystem::recursive_directory_iterator entry(folder, error), end;
+       !error && entry != end && files.size() <= most_files; entry.increment(error))
+    if (std::error_code unknown; !entry->is_directory(unknown) && is_wanted(*entry))
+      files.push_back(*entry);
+  if (error)
+    throw base::Error(base::Fault::input, fmt::format("cannot read the folder '{}': {}",
+                                                      folder.string(), error.message()));
+  std::ranges::sort(files);
+  return files;
 }
 
 /// The moments of the first steps tell a job from all others, however its files are packed.
@@ -111,15 +209,15 @@ std::string fingerprint_of(std::span<const RankTrace> job) {
 }  // namespace kineto
 
 bool is_trace(const std::filesystem::path& file) {
-  constexpr unsigned head_bytes = 64 << 10;
-  std::string head(head_bytes, '\0');
+  std::string head;
   try {
-    head.resize(PackedFile(file).read(head));
+    head = kineto::head_of(file);
   } catch (const base::Error& error) {
     if (error.fault != base::Fault::input) throw;
     // A trace that cannot be read must not be left out of its job in silence.
     return file.filename().string().find(".json") != std::string::npos;
   }
+  if (kineto::seems_damaged(file, head)) return true;
   const auto has = [&](std::string_view key) { return head.find(key) != std::string::npos; };
   if (head.starts_with('[')) return has(kineto::process_without_kineto);
   return base::trimmed(head).starts_with('{') &&
@@ -127,23 +225,20 @@ bool is_trace(const std::filesystem::path& file) {
 }
 
 std::vector<std::filesystem::path> traces_in(const std::filesystem::path& folder) {
-  namespace fs = std::filesystem;
-  std::vector<fs::path> files;
-  std::error_code error;
-  for (fs::recursive_directory_iterator entry(folder, error), end;
-       !error && entry != end && files.size() <= kineto::most_files; entry.increment(error))
-    if (entry->path().filename().string().find(".json") != std::string::npos &&
-        !entry->is_directory(error) && is_trace(*entry))
-      files.push_back(*entry);
-  if (error || files.empty())
+  auto files = kineto::files_in(folder, [](const std::filesystem::path& file) {
+    return file.filename().string().find(".json") != std::string::npos && is_trace(file);
+  });
+  if (files.empty())
     throw base::Error(
         base::Fault::input,
-        error ? fmt::format("cannot read the folder '{}': {}", folder.string(), error.message())
-              : fmt::format("the folder '{}' has no trace of PyTorch's profiler; name other files "
-                            "one by one",
-                            folder.string()));
-  std::ranges::sort(files);
+        fmt::format(
+            "the folder '{}' has no trace of PyTorch's profiler; name other files one by one",
+            folder.string()));
   return files;
+}
+
+std::vector<std::filesystem::path> logs_in(const std::filesystem::path& folder) {
+  return kineto::files_in(folder, kineto::is_log);
 }
 
 std::int64_t size_of_traces(std::span<const std::filesystem::path> files) {
@@ -166,13 +261,29 @@ std::int64_t size_of_traces(std::span<const std::filesystem::path> files) {
 }
 
 std::vector<Imported> read_traces(std::span<const std::filesystem::path> files,
-                                  const std::function<void(std::int64_t)>& progress) {
+                                  const std::function<void(std::int64_t)>& progress,
+                                  const std::function<void(const std::string&)>& left_out) {
+  const auto tell = [&](std::span<const std::string> problems) {
+    if (left_out) std::ranges::for_each(problems, left_out);
+  };
+  std::vector<std::string> unreadable;
+  auto jobs = kineto::jobs_of(kineto::read_ranks(files, progress, unreadable));
+  if (jobs.empty() && !unreadable.empty()) {
+    tell(std::span(unreadable).first(unreadable.size() - 1));
+    throw base::Error(base::Fault::input, unreadable.back());
+  }
+  tell(unreadable);
   std::vector<Imported> runs;
-  for (const auto& job : kineto::jobs_of(kineto::read_ranks(files, progress)))
-    runs.push_back({.format = &kineto::trace_format,
-                    .file = {.definition = {"PyTorch's profiler", "no energy", ""},
-                             .runs = {kineto::run_of(job)}},
-                    .fingerprint = kineto::fingerprint_of(job)});
+  for (std::vector<kineto::RankTrace>& job : jobs) {
+    const std::vector<std::string> cut_ranks = kineto::leave_out_cut_ranks(job);
+    tell(cut_ranks);
+    OldRun run = kineto::run_of(job);
+    for (const std::string& problem : cut_ranks) add_warning(run, base::valid_utf8(problem));
+    runs.push_back(
+        {.format = &kineto::trace_format,
+         .file = {.definition = {"PyTorch's profiler", "no energy", ""}, .runs = {std::move(run)}},
+         .fingerprint = kineto::fingerprint_of(job)});
+  }
   return runs;
 }
 

@@ -1,7 +1,6 @@
 // A rank's trace on its GPU's clock: what the GPU ran, and what it waited for in between.
 
 #include <algorithm>
-#include <limits>
 #include <utility>
 
 #include "analysis/importers/trace_rank.h"
@@ -50,7 +49,6 @@ class GpuClock {
     return later == queue_.begin() ? moment : std::max(moment, std::prev(later)->end);
   }
   Span passed(Span span) const { return {passed(span.begin), passed(span.end)}; }
-  Time last_launch() const { return queue_.empty() ? 0 : queue_.back().begin; }
 
  private:
   /// The kernels before the first known launch were launched before the trace began. If that launch
@@ -257,9 +255,7 @@ void reduce_on_gpu(const Events& events, RankTrace& trace) {
         stored_name((model != events.gpu_models.end() ? model : events.gpu_models.begin())->second);
   const EventList& activities = events.activities.at(*trace.gpu);
   const GpuClock clock(events, activities);
-  // Kineto writes the GPU's events last. A step is complete if a later one has a kernel.
-  const Steps on_host =
-      steps_of(events, events.is_cut_off ? clock.last_launch() : std::numeric_limits<Time>::max());
+  const Steps on_host = steps_of(events, horizon_on_gpu(events));
   trace.steps = on_host;
   if (on_host.spans.empty()) return;
   find_first_send(events, trace);

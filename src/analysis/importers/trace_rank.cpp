@@ -1,7 +1,7 @@
 #include "analysis/importers/trace_rank.h"
 
 #include <algorithm>
-#include <limits>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -35,13 +35,24 @@ Spans waits_on_host(Spans pauses, const Spans& communication) {
   return without(pauses, without(pauses, communication));
 }
 
-/// Returns the moment up to which a trace that is cut off has the loop's operators.
-Time horizon_on_host(const Events& events) {
-  Time horizon = events.is_cut_off ? 0 : std::numeric_limits<Time>::max();
-  for (const Event& event : events.operations)
-    if (events.steps.empty() || event.lane == events.steps.front().lane)
-      horizon = std::max(horizon, event.begin);
-  return horizon;
+/// Without phases, the run has no shares and no findings. The loader's time is no phase either,
+/// because a GPU may have worked meanwhile.
+void keep_only_step_times(const Events& events, RankTrace& trace) {
+  trace.has_only_step_times = true;
+  trace.facts.on_gpus |= !events.gpu_models.empty();
+  trace.steps = steps_of(events, horizon_on_host(events));
+  if (trace.steps.spans.empty()) return;
+  Time loading = 0;
+  for (const auto& [name, span] : std::exchange(trace.steps.phases, {}))
+    if (name == phase::data_wait) loading += span.length();
+  const auto per_step = [&](Time time) {
+    return fmt::format("{:.1f} ms", double(time) / millisecond / double(trace.steps.spans.size()));
+  };
+  trace.warnings.push_back(fmt::format(
+      "is cut off, and each step may lack events of the GPU or of other threads, so it gives no "
+      "shares or findings; on the host, a step took {}{}",
+      per_step(trace.loop().length()),
+      loading > 0 ? fmt::format(", with {} in the DataLoader", per_step(loading)) : ""));
 }
 
 void reduce_on_host(const Events& events, RankTrace& trace) {
@@ -82,21 +93,21 @@ void add_wrappers(const Events& events, RankTrace& trace) {
 
 void add_warnings(const Events& events, RankTrace& trace) {
   const std::size_t steps = trace.steps.spans.size();
-  if (events.is_cut_off)
-    trace.warnings.push_back(fmt::format(
-        "is cut off, so only its {} complete step{}; {}", steps, steps == 1 ? " counts" : "s count",
-        trace.gpu || events.gpu_models.empty()
-            ? "events that were written later are missing"
-            : "it ends before the GPU's events, so the times are the host's"));
+  if (events.lacks_events && !trace.has_only_step_times)
+    trace.warnings.push_back(fmt::format("is cut off, so only its {} complete step{}", steps,
+                                         steps == 1 ? " counts" : "s count"));
+  if (events.is_cut_off && !events.lacks_events)
+    trace.warnings.emplace_back("is cut off, but only after its last event");
   if (events.damaged_events > 0)
-    trace.warnings.push_back(fmt::format("has {} unreadable event{}", events.damaged_events,
-                                         events.damaged_events == 1 ? "" : "s"));
+    trace.warnings.push_back(
+        fmt::format("has {} skipped event{}, unreadable or with an impossible time",
+                    events.damaged_events, events.damaged_events == 1 ? "" : "s"));
   if (events.has_damaged_header)
     trace.warnings.emplace_back("has an unreadable header, so its rank and date may be wrong");
   if (events.activities.size() > 1)
     trace.warnings.push_back(fmt::format("uses {} GPUs, of which only the busiest counts, GPU {}",
                                          events.activities.size(), trace.gpu.value_or(0)));
-  if (!trace.gpu && !events.is_cut_off &&
+  if (!trace.gpu && !events.lacks_events &&
       (!events.launches.empty() || events.has_foreign_accelerator))
     trace.warnings.emplace_back(
         "uses an accelerator, but has no GPU's kernels, so the times are the host's");
@@ -105,9 +116,13 @@ void add_warnings(const Events& events, RankTrace& trace) {
 void require_steps(const Events& events, const RankTrace& trace) {
   constexpr Time longest = Time(30) * 24 * 3600 * 1000 * millisecond;
   std::string_view problem;
-  if (trace.steps.spans.empty() || trace.loop().length() <= 0)
-    problem = events.is_cut_off ? "is cut off before the end of its first step"
-                                : "has no operators or kernels of PyTorch's profiler";
+  const bool is_empty = trace.steps.spans.empty() || trace.loop().length() <= 0;
+  if (is_empty && events.lacks_events)
+    problem = "is cut off before the end of its first step";
+  else if (is_empty && events.damaged_events > 0)
+    problem = "has only events that are unreadable or have impossible times, such as negative ones";
+  else if (is_empty)
+    problem = "has no operators or kernels of PyTorch's profiler";
   else if (trace.loop().length() > longest)
     problem = "spans over 30 days, so its times are wrong";
   if (!problem.empty())
@@ -149,10 +164,11 @@ RankTrace reduce(const Events& events, const std::string& path) {
                   .rank = events.rank,
                   .world_size = events.world_size,
                   .base_time = events.base_time};
-  if (events.activities.empty())
-    reduce_on_host(events, trace);
-  else
+  if (!events.activities.empty())
     reduce_on_gpu(events, trace);
+  else if (!may_lack_other_lanes(events))
+    reduce_on_host(events, trace);
+  if (trace.steps.spans.empty() && events.lacks_events) keep_only_step_times(events, trace);
   require_steps(events, trace);
   add_wrappers(events, trace);
   add_warnings(events, trace);
@@ -163,6 +179,7 @@ RankTrace reduce(const Events& events, const std::string& path) {
   facts.has_python_stacks = events.has_python_stacks;
   facts.loop = seconds_of(loop.length());
   facts.exposed_communication = seconds_of(time_within(trace.exposed, loop));
+  if (trace.has_only_step_times) return trace;
   facts.idle = facts.loop - facts.computing - facts.exposed_communication - facts.copying;
   std::map<std::string_view, store::TraceItem> collectives;
   for (const Collective& collective : trace.collectives) {

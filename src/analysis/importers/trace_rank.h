@@ -30,6 +30,7 @@ struct RankTrace {
   std::optional<int> gpu = {};
   std::string_view library = {};
   std::vector<std::string> warnings = {};
+  bool has_only_step_times = false;  ///< It is cut off, and each step may lack events.
 
   Time base_time = 0;
   Steps steps = {};
@@ -61,6 +62,13 @@ class Tally {
 
 /// Throws Error{input} if the trace has no complete step.
 RankTrace reduce(const Events& events, const std::string& path);  // trace_rank.cpp
+
+/// Returns the moment up to which the loop's thread is in the trace.
+Time horizon_on_host(const Events& events);  // trace_horizon.cpp
+/// Returns the host's moment up to which all launches and their activities are in the trace.
+Time horizon_on_gpu(const Events& events);
+/// Whether a trace without a GPU's activities may have lost events of a GPU or of other ranks.
+bool may_lack_other_lanes(const Events& events);
 
 /// Sets the steps and all that follows from them. Returns without any if none is complete.
 void reduce_on_gpu(const Events& events, RankTrace& trace);  // trace_gpu.cpp

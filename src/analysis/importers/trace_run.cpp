@@ -9,6 +9,7 @@
 #include <tuple>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "analysis/importers/trace_rank.h"
 #include "base/utf8.h"
@@ -191,6 +192,35 @@ std::size_t common_steps(std::span<const RankTrace> ranks, OldRun& run) {
   return count(*fewest);
 }
 
+/// Returns a text such as "1, 4-7" of the job's ranks that have no trace.
+std::string missing_ranks_text(std::span<const RankTrace> ranks) {
+  std::vector<std::string> ranges;
+  int next = 0;
+  const auto add_until = [&](int end) {
+    if (next < end)
+      ranges.push_back(next + 1 == end ? std::to_string(next)
+                                       : fmt::format("{}-{}", next, end - 1));
+    next = end + 1;
+  };
+  for (const RankTrace& rank : ranks) add_until(rank.rank.value_or(0));
+  add_until(ranks.front().world_size);
+  return fmt::to_string(fmt::join(ranges, ", "));
+}
+
+void warn_about_ranks(std::span<const RankTrace> ranks, const Matching& matching, OldRun& run) {
+  const auto has_collectives = [](const RankTrace& rank) {
+    return std::ranges::any_of(
+        rank.collectives, [](const Collective& each) { return each.name != send_and_receive; });
+  };
+  if (const std::string missing = missing_ranks_text(ranks); !missing.empty())
+    add_warning(run, "ranks without a usable trace: " + missing);
+  else if (ranks.size() > 1 && matching.collectives == 0 &&
+           std::ranges::any_of(ranks, has_collectives))
+    add_warning(run,
+                "no collective matches between the ranks, so their traces may be of different "
+                "jobs; import each job by itself");
+}
+
 }  // namespace
 
 OldRun run_of(std::span<const RankTrace> ranks) {
@@ -205,6 +235,7 @@ OldRun run_of(std::span<const RankTrace> ranks) {
   for (const RankTrace& rank : ranks) shifts.push_back(rank.base_time - ranks.front().start());
   const Matching matching = match_collectives(ranks, shifts);
   add_matching(matching, facts);
+  warn_about_ranks(ranks, matching, run);
   Time earliest = 0;
   for (std::size_t i = 0; i < ranks.size(); ++i)
     earliest = std::min(earliest, ranks[i].loop().begin + shifts[i]);

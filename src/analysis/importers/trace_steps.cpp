@@ -78,11 +78,22 @@ Span whole_span(const Events& events) {
   return whole;
 }
 
+std::optional<int> number_of(const Event& step, const Events& events) {
+  const std::string_view name = events.names[step.name];
+  return base::parse_number<int>(name.substr(name.find('#') + 1));
+}
+
 /// Stopping the profiler after `step()` leaves a last step with next to nothing in it.
 std::vector<Span> profiler_steps(const Events& events, Lane lane) {
   constexpr int least_part = 10;
   std::vector<Span> steps;
+  std::int64_t last_number = 0;
   for (const Event& step : events.steps) {
+    // A step whose own event was skipped lies between its neighbours.
+    const std::int64_t number = number_of(step, events).value_or(0);
+    if (number - std::exchange(last_number, number) == 2 && events.damaged_events > 0 &&
+        !steps.empty() && steps.back().end < step.begin)
+      steps.push_back({steps.back().end, step.begin});
     if (!steps.empty()) steps.back().end = step.begin;
     steps.push_back(step.span());
   }
@@ -220,8 +231,7 @@ Steps steps_of(const Events& events, Time horizon) {
     steps.source = steps.spans.empty() ? "whole" : "optimizer";
     if (steps.spans.empty()) steps.spans = {whole};
   } else {
-    const std::string_view name = events.names[events.steps.front().name];
-    steps.first_number = base::parse_number<int>(name.substr(name.find('#') + 1));
+    steps.first_number = number_of(events.steps.front(), events);
     steps.spans = profiler_steps(events, steps.lane);
   }
   std::erase_if(steps.spans,

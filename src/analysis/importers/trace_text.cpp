@@ -1,7 +1,6 @@
 #include "analysis/importers/trace_text.h"
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 
 #include <fmt/format.h>
@@ -119,10 +118,23 @@ class TextWindow {
   std::size_t consumed_ = 0, total_ = 0;
 };
 
+bool is_utf16(std::string_view text) {
+  return text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff");
+}
+
+std::string_view why_no_events(std::string_view text) {
+  if (is_utf16(text)) return "is UTF-16; convert it to UTF-8";
+  if (text.find_first_not_of(' ') == nowhere) return "is empty, or cut off before any text";
+  if (text[text.find_first_not_of(' ')] != '{') return "is not JSON";
+  return std::ranges::count(text, '{') > std::ranges::count(text, '}')
+             ? "is cut off before its first event"
+             : "has no traceEvents";
+}
+
 /// Consumes the text up to the bracket that opens the events, and returns it.
-std::optional<std::string> take_header(TextWindow& window) {
+std::string take_header(TextWindow& window, const std::string& path) {
   constexpr std::string_view key = "\"traceEvents\"";
-  while (window.grow()) {
+  while (window.grow() && !is_utf16(window.text())) {
     const std::string_view text = window.text();
     const bool is_bare_array = text.starts_with('[');
     const std::size_t bracket = is_bare_array ? 0 : text.find('[', text.find(key));
@@ -130,7 +142,7 @@ std::optional<std::string> take_header(TextWindow& window) {
     window.consume(bracket + 1);
     return std::string(text.substr(0, bracket + 1));
   }
-  return {};
+  throw base::Error(base::Fault::input, fmt::format("'{}' {}", path, why_no_events(window.text())));
 }
 
 /// Returns where the second event in `text` begins. Kineto writes `ph` first.
@@ -165,9 +177,7 @@ TraceOutline each_event(const std::function<std::string_view()>& next_block,
                         const std::function<void(const EventFields&)>& take,
                         const std::string& path) {
   TextWindow window(next_block, path);
-  const auto header = take_header(window);
-  if (!header) throw base::Error(base::Fault::input, fmt::format("'{}' has no traceEvents", path));
-  TraceOutline outline{.json = *header};
+  TraceOutline outline{.json = take_header(window, path)};
   rapidjson::Reader reader;
   while (!outline.is_cut_off) {
     const std::string_view text = window.text();

@@ -153,11 +153,38 @@ struct TracedRun {
 
 void read_traces(const std::vector<std::filesystem::path>& files, const std::string& argument,
                  std::vector<TracedRun>& runs) {
-  terminal::Progress progress(terminal::standard_error(), "reading",
-                              importers::size_of_traces(files));
-  for (importers::Imported& imported :
-       importers::read_traces(files, [&](std::int64_t done) { progress.advance_to(done); }))
-    runs.push_back({argument, std::move(imported)});
+  std::vector<std::string> left_out;
+  const auto tell_left_out = [&] {
+    for (const std::string& problem : left_out)
+      std::cerr << fmt::format("parajoule: left out: {}\n", base::one_line(problem));
+  };
+  try {
+    terminal::Progress progress(terminal::standard_error(), "reading",
+                                importers::size_of_traces(files));
+    for (importers::Imported& imported : importers::read_traces(
+             files, [&](std::int64_t done) { progress.advance_to(done); },
+             [&](const std::string& problem) { left_out.push_back(problem); }))
+      runs.push_back({argument, std::move(imported)});
+  } catch (const base::Error&) {
+    tell_left_out();
+    throw;
+  }
+  tell_left_out();
+}
+
+void read_folder(const std::string& folder, const ImportArguments& arguments,
+                 std::vector<TracedRun>& runs) {
+  read_traces(importers::traces_in(folder), folder, runs);
+  for (const std::filesystem::path& log : importers::logs_in(folder)) {
+    const auto is_this_log = [&](const std::string& file) {
+      std::error_code unknown;
+      return std::filesystem::equivalent(file, log, unknown);
+    };
+    if (std::ranges::none_of(arguments.files, is_this_log))
+      std::cerr << fmt::format(
+          "parajoule: left out: '{}'; a folder gives only its traces, so name this log too\n",
+          base::one_line(log.string()));
+  }
 }
 
 void keep_traced_run(const TracedRun& traced, const ImportArguments& arguments,
@@ -179,15 +206,18 @@ void keep_traced_run(const TracedRun& traced, const ImportArguments& arguments,
 /// Returns whether the log covers a trace, which then has its readings.
 bool give_log_to_traces(const std::string& file, const importers::Imported& log,
                         std::vector<TracedRun>& traces) {
-  bool is_taken = false;
+  std::vector<std::string> refusals;
   for (TracedRun& traced : traces)
     for (const importers::OldRun& run : log.file.runs)
-      is_taken |= importers::add_meter_log(run, traced.imported.file.runs.front());
-  if (!is_taken && !traces.empty())
+      if (auto refusal = importers::add_meter_log(run, traced.imported.file.runs.front()))
+        refusals.push_back(std::move(*refusal));
+  if (refusals.size() < traces.size() * log.file.runs.size()) return true;
+  if (!refusals.empty())
     std::cerr << fmt::format(
-        "parajoule: {} has no samples that cover a trace, so it is imported by itself{}\n",
-        base::one_line(file), log.zone_used ? "; check --zone" : "");
-  return is_taken;
+        "parajoule: {} gives no energy to a trace, and is imported by itself: {}{}\n",
+        base::one_line(file), refusals.front(),
+        log.zone_used ? " (if its times are off, check --zone)" : "");
+  return false;
 }
 
 void import_file(const std::string& file, const ImportArguments& arguments,
@@ -256,7 +286,7 @@ int import_files(const ImportArguments& arguments) {
   std::vector<std::string> logs;
   for (const std::string& file : arguments.files) {
     if (std::error_code unknown; std::filesystem::is_directory(file, unknown))
-      try_input([&] { read_traces(importers::traces_in(file), file, traced); }, status);
+      try_input([&] { read_folder(file, arguments, traced); }, status);
     else if (importers::is_trace(file))
       traces.emplace_back(file);
     else

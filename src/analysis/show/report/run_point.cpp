@@ -38,7 +38,8 @@ void add_usage(const run::Run& run, Point& point) {
   const bool is_elastic = run.configuration.is_elastic;
   if (usage.device_time > base::Seconds(0)) {
     point.device_hours = Measured{.mean = base::hours(usage.device_time)};
-    if (usage.waiting) point.waiting = *usage.waiting / usage.device_time;
+    const bool is_cut_trace = run.trace && run.training && !run.training->has_phases;
+    if (usage.waiting && !is_cut_trace) point.waiting = *usage.waiting / usage.device_time;
   }
   if ((point.devices == 0 || is_elastic || has_several_records) && usage.wall > base::Seconds(0))
     point.wall = Measured{.mean = base::hours(usage.wall)};

@@ -111,7 +111,7 @@ void add_trace(const Request& request, Page& page) {
   for (int number = 0; const Version& version : request.versions) {
     const run::Run& run = *version.first;
     const std::string suffix = fmt::format("-{}", ++number);
-    if (!run.trace || !run.training) continue;
+    if (!run.trace || !run.training || !run.training->has_phases) continue;
     Section& section = page.sections.emplace_back(trace_section(run, suffix));
     if (request.versions.size() > 1) section.title += " " + version.name;
     if (version.runs.size() > 1) section.title += " (first run)";

@@ -21,19 +21,22 @@ std::vector<NamedLine> trace_lines(const run::Run& run) {
   const run::Training& training = *run.training;
   const std::size_t ranks = training.ranks.size();
   const std::string device = trace.gpu_model.empty() ? "a GPU" : trace.gpu_model;
-  return {{"training",
-           fmt::format("{} step{} of {} on {} rank{}, {}", training.steps,
-                       training.steps == 1 ? "" : "s", terminal::step_time(training.step().time),
-                       ranks, ranks == 1 ? "" : "s", trace.on_gpus ? device : "processors")},
-          {"energy", run.label() ? totals_line(run.whole.totals, run::unit_of(run))
-                                 : "none in a trace; import a meter's log with it"},
-          training_lines(run).per_work,
-          {trace.on_gpus ? "GPU" : "thread", run::device_time_text(run)},
-          {"idle for", run::trace_items_text(run, trace.gap_kinds)},
-          {trace.on_gpus ? "kernels" : "kinds", run::trace_items_text(run, trace.kinds)},
-          {"operators", run::trace_items_text(run, trace.operators)},
-          {"transfers", run::overlap_text(run)},
-          {"waiting", run::lateness_text(run)}};
+  // A trace that is cut off may not show where it computed.
+  const std::string place =
+      training.has_phases ? ", " + (trace.on_gpus ? device : "processors") : "";
+  return {
+      {"training",
+       fmt::format("{} step{} of {} on {} rank{}{}", training.steps, training.steps == 1 ? "" : "s",
+                   terminal::step_time(training.step().time), ranks, ranks == 1 ? "" : "s", place)},
+      {"energy", run.label() ? totals_line(run.whole.totals, run::unit_of(run))
+                             : "none in a trace; import a meter's log with it"},
+      training_lines(run).per_work,
+      {trace.on_gpus ? "GPU" : "thread", run::device_time_text(run)},
+      {"idle for", run::trace_items_text(run, trace.gap_kinds)},
+      {trace.on_gpus ? "kernels" : "kinds", run::trace_items_text(run, trace.kinds)},
+      {"operators", run::trace_items_text(run, trace.operators)},
+      {"transfers", run::overlap_text(run)},
+      {"waiting", run::lateness_text(run)}};
 }
 
 /// `heading` names the first column, which has the items' names or only their kinds.
@@ -100,10 +103,12 @@ std::string trace_text(const run::Run& run, const TextOptions& options) {
   const auto items = [&](const std::vector<store::TraceItem>& list, const std::string& heading) {
     return items_table(run, list, heading, options);
   };
+  const std::string phases =
+      run.training->has_phases ? activities_table(run, look, options.columns) : "";
   return head_text(run.header, state_text(run), options.show_again, look) +
          section("trace", named_lines_text(trace_lines(run), options.columns), look) +
          section("findings", named_lines_text(finding_lines(run), options.columns), look) +
-         section("phases", activities_table(run, look, options.columns), look) +
+         section("phases", phases, look) +
          section("gaps between kernels", items(trace.gaps, "the host was in"), look) +
          section("kinds of work", items(trace.kinds, "kind"), look) +
          section("costliest operators", items(trace.operators, "operator"), look) +

@@ -20,6 +20,7 @@ using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
 using testing::Not;
+using testing::Optional;
 
 /// The passes and the update keep the GPU busy for 100 ms.
 void train(MadeUpTrace& trace) {
@@ -286,6 +287,102 @@ TEST_F(Traces, ACutOffFileGivesItsCompleteSteps) {
               testing::ThrowsMessage<base::Error>(HasSubstr("before the end of its first step")));
 }
 
+/// Moves the `count` events of a kind from the one at `first` behind a cut, as a late buffer is.
+std::string with_lost_events(std::string text, std::string_view category, int first, int count) {
+  const std::string key = fmt::format(R"("ph": "X", "cat": "{}")", category);
+  std::size_t at = 0;
+  for (int i = 0; i < first + count; ++i) {
+    at = text.find(key, at + 1);
+    if (i >= first) text.replace(at, key.size(), R"("ph": "i")");
+  }
+  return text.substr(0, text.find("Record Window End"));
+}
+
+TEST_F(Traces, StepsFromAHoleInTheGpusEventsOnAreNotComplete) {
+  const std::string text = with_steps(10, train).text();
+  const std::string without_kernel = with_lost_events(text, "kernel", 13, 1);
+  for (const std::string& cut : {without_kernel, with_lost_events(text, "cuda_runtime", 13, 1),
+                                 with_lost_events(without_kernel, "cuda_runtime", 13, 1)}) {
+    const importers::OldRun run = read({cut}).file.runs.at(0);
+    EXPECT_EQ(run.steps.size(), 4U);
+    EXPECT_LT(store::trace_facts_in(run.settings)->idle.count(), 1e-4);
+  }
+}
+
+TEST_F(Traces, WithoutACompleteStepOnlyTheHostsTimesAreGiven) {
+  const auto step = [](MadeUpTrace& trace) {
+    trace.load(50'000);
+    train(trace);
+    trace.synchronise();
+  };
+  import({with_lost_events(with_steps(4, step).text(), "kernel", 1, 1)});
+  EXPECT_THAT(findings, IsEmpty());
+  EXPECT_EQ(traced.training->steps, 4);
+  EXPECT_NEAR(traced.training->step().time.count(), 0.15, 1e-3);
+  EXPECT_THAT(verdict, HasSubstr("with 50.0 ms in the DataLoader"));
+  EXPECT_THAT(verdict + trace_text(traced, {}), Not(HasSubstr("%")));
+}
+
+std::string gloo_rank(int rank, double start = 1e6,
+                      std::string_view collective = "gloo:all_reduce") {
+  const auto step = [&](MadeUpTrace& trace) {
+    trace.span("cpu_op", "aten::linear", [&] { trace.pass(20'000); });
+    trace.transfer("c10d::allreduce_", collective, trace.now() + 10'000);
+  };
+  return with_steps(3, step, MadeUpTrace(rank, 2, start)).text();
+}
+
+TEST_F(Traces, ARankThatMayLackGloosThreadsIsLeftOut) {
+  import({gloo_rank(0), gloo_rank(1).substr(0, gloo_rank(1).rfind("gloo:"))});
+  EXPECT_EQ(traced.training->ranks.size(), 1U);
+  EXPECT_THAT(verdict, HasSubstr("1.json.gz' is cut off"));
+  EXPECT_THAT(verdict, HasSubstr("ranks without a usable trace: 1"));
+}
+
+TEST_F(Traces, RanksArePairedByTheNearestStart) {
+  EXPECT_EQ(read({gloo_rank(0), gloo_rank(0, 30e6), gloo_rank(1, 30e6)}).file.runs[0].steps.size(),
+            3U);
+  const auto runs = importers::read_traces(importers::traces_in(folder.path() / "job"));
+  load(runs.at(1));
+  EXPECT_EQ(traced.trace->matched_collectives, 3);
+  EXPECT_THAT(verdict, Not(HasSubstr("different jobs")));
+}
+
+TEST_F(Traces, RanksWithoutACommonCollectiveAreDoubted) {
+  import({gloo_rank(0), gloo_rank(1, 30e6, "gloo:all_gather")});
+  EXPECT_THAT(verdict, HasSubstr("may be of different jobs"));
+}
+
+/// Returns a log of two GPUs with a sample in each second of two minutes, except in a pause.
+importers::OldRun log_with_pause(int pause) {
+  std::string log = "timestamp, index, power.draw [W]\n";
+  for (int second = 0; second < 120; ++second)
+    for (const int gpu : {0, 1})
+      if (std::abs(second - 60) >= pause / 2)
+        log += fmt::format("2025/11/30 10:{:02}:{:02}.000, {}, 300.00 W\n", second / 60,
+                           second % 60, gpu);
+  return importers::read(log, "smi.csv", 0).file.runs.at(0);
+}
+
+TEST_F(Traces, ALogWithAGapOrWithOtherRanksGpusGivesNoEnergy) {
+  importers::OldRun on_gpu =
+      read({with_steps(3, train, MadeUpTrace(0, 1, 60e6)).text()}).file.runs[0];
+  EXPECT_THAT(importers::add_meter_log(log_with_pause(80), on_gpu), Optional(HasSubstr("a gap")));
+  importers::OldRun one_rank = read({gloo_rank(0, 60e6)}).file.runs[0];
+  EXPECT_THAT(importers::add_meter_log(log_with_pause(0), one_rank),
+              Optional(HasSubstr("more GPUs")));
+  EXPECT_TRUE(on_gpu.sources.empty() && one_rank.sources.empty());
+}
+
+TEST_F(Traces, AStepWithAnImpossibleTimeLiesBetweenItsNeighbours) {
+  std::string text = with_steps(4, train, MadeUpTrace(0, 1, 5e9)).text();
+  const std::size_t time = text.find("5000", text.find("ProfilerStep#6"));
+  import({text.replace(time, text.find(',', time) - time, "0")});
+  EXPECT_EQ(traced.training->steps, 4);
+  EXPECT_NEAR(traced.training->step().time.count(), 0.1, 1e-4);
+  EXPECT_THAT(verdict, HasSubstr("1 skipped event"));
+}
+
 TEST_F(Traces, AMeterOfTheSameTimeGivesJoulesToTheSameRecord) {
   importers::Imported imported = read({with_steps(20, train).text()});
   const importers::Kept first = keep(imported);
@@ -297,8 +394,10 @@ TEST_F(Traces, AMeterOfTheSameTimeGivesJoulesToTheSameRecord) {
         "2025/11/30 10:00:0{0}.{1}50, 1, 70.00 W\n",
         tenth / 10, tenth % 10);
   importers::OldRun& trace = imported.file.runs.at(0);
-  EXPECT_FALSE(importers::add_meter_log(importers::read(log, "smi.csv", 3600).file.runs[0], trace));
-  ASSERT_TRUE(importers::add_meter_log(importers::read(log, "smi.csv", 0).file.runs[0], trace));
+  EXPECT_THAT(importers::add_meter_log(importers::read(log, "smi.csv", 3600).file.runs[0], trace),
+              Optional(HasSubstr("it is from 2025-11-30T09:00:00.050Z to 2025-11-30T09:00:04.950Z, "
+                                 "and the trace from 2025-11-30T10:00:01.000Z to")));
+  ASSERT_FALSE(importers::add_meter_log(importers::read(log, "smi.csv", 0).file.runs[0], trace));
   load(imported);
   EXPECT_EQ(traced.file, first.records[0]);
   EXPECT_NEAR(traced.cost().measured.value, 600, 0.1);
