@@ -107,12 +107,12 @@ def may_be_sample(tensor: Any) -> bool:
 
 def is_ready_batch(item: Any) -> bool:
     """Whether a loader's single item may be a whole batch: its inputs and targets have more rows.
-    Those of a named text may be the two answers of a preference."""
+    Two rows of a named text may be the answers of a preference."""
     with tolerated:  # Containers may throw.
         entries = [*entries_in(item)]
         tensors = [each.tensor for each in entries]
-        return len(tensors) > 1 and _rank_of(entries[0].name) == 2 and (
-            tensors[0].dim() in (2, 4, 5) and len(tensors[0]) == len(tensors[-1]) > 1)
+        return len(tensors) > 1 and tensors[0].dim() in (2, 4, 5) and (
+            len(tensors[0]) == len(tensors[-1]) > (1 if _rank_of(entries[0].name) == 2 else 2))
     return False
 
 
