@@ -410,7 +410,8 @@ class HubImages(Case):
     def test_a_pickle_is_converted_as_the_message_says(self):
         import torch
         import torchvision
-        self.experiment('model = "vgg11"\ndata = "images"\n')
+        self.experiment('model = "vgg11"\ndata = "images"\nimages.mean = [0.485, 0.456, 0.406]\n'
+                        'images.deviation = [0.229, 0.224, 0.225]\n')
         torch.save(torchvision.models.vgg11(num_classes=5).state_dict(), self.folder / "it's.pth")
         command = self.command("export e.toml out --from it's.pth", status=2).split("convert it: python")[1]
         subprocess.run(["sh", "-c", sys.executable + command], cwd=self.folder, check=True)
