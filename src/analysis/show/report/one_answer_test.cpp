@@ -81,9 +81,10 @@ void expect_the_same_first_finding(const Outputs& said) {
     EXPECT_THAT(title, testing::EndsWith(fmt::format("rank {}", rank.get<int>())));
   const json& saving = findings[0].at("saving_joules");
   const double joules = saving.is_null() ? 0 : saving.get<double>();
-  EXPECT_NEAR(joules_in(after(said.ending, "could save   up to ")), joules, 1e-3 * joules);
-  EXPECT_NEAR(joules_in(after(said.details, "could save up to ")), joules, 1e-3 * joules);
-  EXPECT_NEAR(joules_in(after(said.page, "Could save up to ")), joules, 1e-3 * joules);
+  const double shown = joules_in(after(said.ending, "could save   up to "));
+  EXPECT_NEAR(shown, joules, 0.05 * joules);  // It has two digits.
+  EXPECT_EQ(joules_in(after(said.details, "could save up to ")), shown);
+  EXPECT_EQ(joules_in(after(said.page, "Could save up to ")), shown);
 }
 
 void expect_the_same_joules(const Outputs& said) {
