@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Imports published traces of real GPUs, and times that against HolisticTraceAnalysis (HTA).
 
-    bench/traces.py BUILD FOLDER [--hta PYTHON] [--rounds N] [--gigabytes N] [PART...]
+    bench/profiler_traces.py BUILD FOLDER [--hta PYTHON] [--rounds N] [--gigabytes N] [PART...]
 
 FOLDER holds clones of the repositories below, named `owner+name`; missing ones are cloned from
 GitHub. The parts are:
