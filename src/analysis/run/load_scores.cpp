@@ -22,22 +22,21 @@ class WorkOverTime {
     }
   }
 
-  /// Makes the only process stand for `all`, as long as all of them trained. One that died or
-  /// stopped early must not shift the earlier scores.
+  /// Makes the only process stand for `all`. If one of them died or stopped early, the steps that
+  /// all have taken give its part, so that the earlier scores keep their work.
   void stand_for(const WorkOverTime& all) {
+    constexpr double early = 0.98;  // of the time of the steps
     const std::vector<Done>& own = processes_.front();
     if (own.empty()) return;
-    const base::Seconds half_a_step = (own.back().at - own.front().at) / own.back().steps / 2;
-    base::Seconds end = own.back().at;
-    double most_steps = 0;
-    for (const std::vector<Done>& done : all.processes_) {
-      if (done.empty()) continue;
-      end = std::min(end, done.back().at);
-      most_steps = std::max(most_steps, done.back().steps);
-    }
-    const double common = all.done_by(end + half_a_step).samples;
-    const double own_part = common > 0 ? done_by(end + half_a_step).samples / common : 0;
-    whole_ = {.steps = most_steps, .samples = own_part * all.done_by(all_time.end).samples};
+    std::vector<Done> ends;
+    for (const std::vector<Done>& done : all.processes_)
+      if (!done.empty()) ends.push_back(done.back());
+    const auto [first, last] = std::ranges::minmax(ends, {}, &Done::at);
+    const auto [fewest, most] = std::ranges::minmax(ends, {}, &Done::steps);
+    if (fewest.steps == most.steps || first.at - own[0].at >= early * (last.at - own[0].at)) return;
+    const double common = all.samples_in_first(fewest.steps);
+    const double own_part = common > 0 ? samples_in_first(fewest.steps) / common : 0;
+    whole_ = {.steps = most.steps, .samples = own_part * all.done_by(all_time.end).samples};
   }
 
   void set_shares(base::Seconds moment, AttemptScore& score) const {
@@ -51,6 +50,15 @@ class WorkOverTime {
     base::Seconds at{0};
     double steps = 0, samples = 0;
   };
+
+  double samples_in_first(double steps) const {
+    double sum = 0;
+    for (const std::vector<Done>& done : processes_)
+      if (const auto block = std::ranges::lower_bound(done, steps, {}, &Done::steps);
+          block != done.end())
+        sum += block->samples * steps / block->steps;
+    return sum;
+  }
 
   Done done_by(base::Seconds moment) const {
     Done sum;

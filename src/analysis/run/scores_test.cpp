@@ -46,8 +46,7 @@ TEST(Scores, KeepTheirWorkIfARankEndsEarly) {
                                measure::made_record(folder, nodes[1])};
     const Scores scores = load_run(measure::join_records(files, folder.path())).job.scores();
     EXPECT_THAT(curve_of(scores.at(0), WorkUnit::step), ElementsAre(Pair(200, 3)));
-    EXPECT_THAT(curve_of(scores.at(0), WorkUnit::sample),
-                ElementsAre(Pair(testing::DoubleNear(1600, 4), 3)));
+    EXPECT_THAT(curve_of(scores.at(0), WorkUnit::sample), ElementsAre(Pair(1600, 3)));
   }
 }
 
