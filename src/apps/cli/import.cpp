@@ -187,10 +187,11 @@ void read_folder(const std::string& folder, const ImportArguments& arguments,
   }
 }
 
-void keep_traced_run(const TracedRun& traced, const ImportArguments& arguments,
-                     importers::Keeper& keeper) {
+/// Returns its record.
+std::filesystem::path keep_traced_run(const TracedRun& traced, const ImportArguments& arguments,
+                                      importers::Keeper& keeper) {
   const importers::Kept kept = keeper.keep(traced.imported, traced.argument);
-  const std::filesystem::path file = kept.records.empty() ? kept.earlier : kept.records.front();
+  std::filesystem::path file = kept.records.empty() ? kept.earlier : kept.records.front();
   const run::Run run = run::load_run(file);
   std::cout << fmt::format("run {} ({}): {}{}\n", base::one_line(run.header.name), run.header.id,
                            traced.imported.format->what,
@@ -201,6 +202,7 @@ void keep_traced_run(const TracedRun& traced, const ImportArguments& arguments,
       arguments.records.empty() ? run.header.id : base::shell_command({file.string()});
   std::cout << fmt::format("details: parajoule runs show {0}; a page: parajoule report {0}\n",
                            base::one_line(name));
+  return file;
 }
 
 /// Returns whether the log covers a trace, which then has its readings.
@@ -297,7 +299,9 @@ int import_files(const ImportArguments& arguments) {
     throw base::Error(base::Fault::usage, "--profile does not apply to traces; leave it out");
   for (const std::string& file : logs)
     try_input([&] { import_file(file, arguments, keeper, traced); }, status);
-  for (const TracedRun& run : traced) keep_traced_run(run, arguments, keeper);
+  std::filesystem::path last_record;
+  for (const TracedRun& run : traced) last_record = keep_traced_run(run, arguments, keeper);
+  if (!traced.empty()) store::mark_as_last(last_record);
   return status;
 }
 

@@ -62,7 +62,7 @@ std::optional<store::RunFile> latest_of_name(const path& folder, const std::stri
 /// Readers will look for the run by its id, in the same folder. The beginning of an id is not
 /// enough, because it may be the name of a job that has no run yet.
 store::RunFile run_named_by(const path& folder, const std::string& word) {
-  const std::string id = word == "last"          ? store::id_of(store::find_record(folder, word))
+  const std::string id = word == "last"          ? store::id_of(store::last_started_record(folder))
                          : word.ends_with(".db") ? store::id_of(word)
                                                  : word;
   const auto run = store::run_with_id(folder, id);

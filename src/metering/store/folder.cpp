@@ -16,6 +16,7 @@
 
 #include "base/environment.h"
 #include "base/error.h"
+#include "base/plain_file.h"
 #include "base/secrets.h"
 #include "metering/store/file_name.h"
 #include "metering/store/found_run.h"
@@ -230,6 +231,32 @@ path file_or_last_of_name(const path& folder, std::string_view wanted) {
   return last_of_name(found_runs(folder), wanted).value_or(wanted);
 }
 
+/// This file has the id of the folder's newest run at the time of an import, and that of the
+/// import.
+constexpr std::string_view last_import_file = ".last-import";
+
+std::optional<path> marked_as_last(const path& folder, std::span<const FoundRun> runs) {
+  constexpr std::size_t most_bytes = 1024;
+  const path file = folder / last_import_file;
+  if (std::error_code unknown; !std::filesystem::is_regular_file(file, unknown)) return {};
+  const std::string ids = base::plain_text(file, most_bytes), newest = id_of(runs.front().file);
+  if (!ids.starts_with(newest + " ")) return {};
+  const auto marked =
+      std::ranges::find(runs, std::string_view(ids).substr(newest.size() + 1),
+                        [](const FoundRun& run) { return id_in(name_of(run.file)); });
+  return marked != runs.end() ? std::optional(marked->file) : std::nullopt;
+}
+
+std::vector<FoundRun> at_least_one_run(const path& folder) {
+  std::vector<FoundRun> runs = found_runs(folder);
+  if (runs.empty())
+    throw base::Error(base::Fault::usage,
+                      fmt::format("there are no records in the folder '{}'; --records and "
+                                  "PARAJOULE_RECORDS name another folder",
+                                  folder.string()));
+  return runs;
+}
+
 [[noreturn]] void none(const path& folder, std::string_view wanted) {
   throw base::Error(base::Fault::usage, fmt::format("there is no record '{}' in the folder '{}'; "
                                                     "`parajoule runs list` shows what it contains",
@@ -345,19 +372,33 @@ std::vector<path> records_of_all(const path& folder) {
   return files_of(std::move(runs));
 }
 
+void mark_as_last(const path& record) {
+  const path folder = record.parent_path(), file = folder / last_import_file;
+  const std::vector<FoundRun> runs = at_least_one_run(folder);
+  // Another user's file can be removed, but not written.
+  std::error_code missing;
+  std::filesystem::remove(file, missing);
+  if (const std::string newest = id_of(runs.front().file); newest != id_of(record))
+    base::write_text(file, newest + " " + id_of(record));
+}
+
+path last_started_record(const path& folder,
+                         const std::function<void(const std::string& why)>& passed_over) {
+  std::vector<FoundRun> runs = at_least_one_run(folder);
+  return last_readable(runs, passed_over);
+}
+
 path find_record(const path& folder, std::string_view wanted,
                  const std::function<void(const std::string& why)>& passed_over) {
   if (wanted.find('/') != wanted.npos || wanted.ends_with(".db"))
     return file_or_last_of_name(folder, wanted);
   if (wanted != "last")
     if (const auto run = run_with_id(folder, std::string(wanted))) return run->file;
-  std::vector<FoundRun> runs = found_runs(folder);
-  if (runs.empty())
-    throw base::Error(base::Fault::usage,
-                      fmt::format("there are no records in the folder '{}'; --records and "
-                                  "PARAJOULE_RECORDS name another folder",
-                                  folder.string()));
-  if (wanted == "last") return last_readable(runs, passed_over);
+  std::vector<FoundRun> runs = at_least_one_run(folder);
+  if (wanted == "last") {
+    const std::optional<path> imported = marked_as_last(folder, runs);
+    return imported ? *imported : last_readable(runs, passed_over);
+  }
   if (wanted.empty()) none(folder, wanted);
   std::vector<path> found;
   for (const FoundRun& run : runs) {

@@ -54,10 +54,20 @@ std::filesystem::path run_of_part(const std::filesystem::path& file);
 /// As `runs_in`, and for the folder of a study the records of its runs, which are in `runs/NUMBER`.
 std::vector<std::filesystem::path> records_of_all(const std::filesystem::path& folder);
 
+/// Makes `last` mean an imported record, whatever its date, until a newer run is in its folder.
+/// Throws Error{environment} if that cannot be noted there.
+void mark_as_last(const std::filesystem::path& record);
+
+/// Returns the record that was started last and can be read. `passed_over` is told what is wrong
+/// with those that began later. Throws Error{usage} if the folder has none.
+std::filesystem::path last_started_record(
+    const std::filesystem::path& folder,
+    const std::function<void(const std::string& why)>& passed_over = {});
+
 /// The record that `wanted` names: the path of a file; else, of those of `folder`, the one with
 /// this id, the last one of exactly this name, or the one with the only id that begins so; or
-/// `last`, the one that was started last and can be read: `passed_over` is told what is wrong with
-/// those that began later. Throws Error{usage} in one line if there is none, or more than one.
+/// `last`, the marked record or else the last started one. Throws Error{usage} in one line if there
+/// is none, or more than one.
 std::filesystem::path find_record(
     const std::filesystem::path& folder, std::string_view wanted,
     const std::function<void(const std::string& why)>& passed_over = {});

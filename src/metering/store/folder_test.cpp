@@ -99,6 +99,20 @@ TEST_F(Folder, FindsARecordByItsIdOrItsBeginning) {
   EXPECT_EQ(said_of("last"), third_);
 }
 
+TEST_F(Folder, AnImportIsLastUntilANewerRunComes) {
+  mark_as_last(first_);
+  EXPECT_EQ(said_of("last"), first_);
+  EXPECT_EQ(last_started_record(first_.parent_path()), third_);
+  mark_as_last(third_);
+  EXPECT_EQ(said_of("last"), third_);
+  mark_as_last(second_);
+  std::filesystem::remove(second_);
+  EXPECT_EQ(said_of("last"), third_);
+  mark_as_last(first_);
+  const auto newer = put("20251202T000000Z-mlp-bcdefghi.db");
+  EXPECT_EQ(said_of("last"), newer);
+}
+
 TEST_F(Folder, FindsTheLastRecordOfAName) {
   EXPECT_EQ(said_of("resnet-50"), second_);
   EXPECT_EQ(said_of("a-run-of-mine"), third_);
