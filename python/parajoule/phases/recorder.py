@@ -340,6 +340,8 @@ class Recorder:
         if self._works and last:
             self._profile_due = 0.0
             self._standstill.end()
+            if not hasattr(sys, "last_value"):  # Python sets it for an uncaught exception.
+                self.facts["exited"] = 1
             self._course.finish(monotonic())
         elif self._works:
             self.peers = self.has_peers()

@@ -131,6 +131,14 @@ bool is_short_hang(energy::Span hang, std::span<ProcessRows* const> ranks, const
          (last_phase - hang.begin > shortest || report_standstill(rows.program));
 }
 
+/// A script may end with the status 0 although its ranks have died.
+bool was_fatal(const Standstill& standstill, const RecordRows& rows) {
+  return !standstill.culprits.empty() &&
+         std::ranges::any_of(rows.program, [](const measure::TrainingRank& rank) {
+           return rank.fact("exited").empty();
+         });
+}
+
 }  // namespace
 
 Seconds last_progress(const ProcessSums& sums) {
@@ -153,10 +161,12 @@ void load_stalls(RecordRows& rows, Run& run, Attempt& attempt) {
     threshold = std::max({threshold, rank->sums.stall_threshold(), 2 * rank->sums.longest_pause});
   }
   const bool was_cut_short = attempt.has_died() && is_short_hang(hang, ranks, rows);
-  if (attempt.has_finished() || (hang.length() <= threshold && !was_cut_short)) return;
+  if (hang.length() <= threshold && !was_cut_short) return;
+  std::optional<Standstill> standstill;
+  if (!rows.program.empty()) standstill = load_standstill(rows.program, run, hang, threshold);
+  if (attempt.has_finished() && !(standstill && was_fatal(*standstill, rows))) return;
   attempt.hang = run.cost_within(hang);
-  if (!rows.program.empty())
-    run.training->standstill = load_standstill(rows.program, run, hang, threshold);
+  run.training->standstill = std::move(standstill);
   for (ProcessRows* rank : ranks) set_hang_apart(hang, rows.is_summed, *rank);
 }
 

@@ -164,6 +164,23 @@ TEST(Standstill, IsFoundOnAnyOfManyNodesWhileItLastsAndAfterAShortOne) {
   }
 }
 
+TEST(Standstill, CountsBehindAStatusOfZeroOnlyIfARankHasDied) {
+  for (const bool has_exited : {false, true}) {
+    const store::TemporaryFolder folder;
+    for (MadeUpPart part : made_up_nodes(3)) {
+      part.end = 90;
+      part.status = 0;
+      part.settings.push_back(
+          {"process.0.seen.standstill", part.part.node == 1 ? in_own_code : in_backward, "found"});
+      if (has_exited) part.settings.push_back({"process.0.seen.exited", "1", "found"});
+      part.write(folder.path());
+    }
+    const run::Run run = load_run(store::find_record(folder.path(), "last"));
+    EXPECT_EQ(run.training->standstill.has_value(), !has_exited);
+    EXPECT_EQ(job_findings(run).size(), has_exited ? 0U : 1U);
+  }
+}
+
 TEST(Standstill, ThatIsShortAndEndsTheJobGetsNoAdviceOnBatches) {
   for (const char* phase : {"backward", "exposed_communication"}) {
     const MadeUpProgram program{.steps = 40,
