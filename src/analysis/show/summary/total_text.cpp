@@ -14,13 +14,11 @@ std::string with_partial_sign(bool is_partial, const std::string& text) {
   return (is_partial ? ">" : "") + text;
 }
 
-/// The uncertainty keeps one or two digits, and the energy ends at the same place.
 std::string sum_energy_text(const run::EnergySum& sum, const terminal::EnergyUnit& unit) {
   const double half_width = sum.total.uncertainty.whole().value / unit.joules;
   const double value = sum.total.energy.value / unit.joules;
-  const int decimals = terminal::decimals(half_width > 0 ? half_width : value, 2);
-  return with_partial_sign(sum.is_partial, fmt::format("{:.{}f} ± {:.{}f} {}", value, decimals,
-                                                       half_width, decimals, unit.name));
+  return with_partial_sign(sum.is_partial,
+                           fmt::format("{} {}", terminal::rounded(value, half_width), unit.name));
 }
 
 std::string sum_cost_text(const run::EnergySum& sum) {
