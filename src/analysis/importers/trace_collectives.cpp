@@ -26,7 +26,7 @@ std::vector<Match> matches_of(std::span<const RankTrace> ranks) {
   std::map<std::tuple<std::size_t, std::uint64_t, std::string_view>, Series> all;
   for (std::size_t place = 0; place < ranks.size(); ++place)
     for (const Collective& collective : ranks[place].collectives) {
-      if (collective.name == send_and_receive) continue;
+      if (collective.name == store::send_and_receive) continue;
       Series& series = all[{collective.step, collective.group, collective.name}];
       series.members =
           std::size_t(collective.group_size > 0 ? collective.group_size : ranks[place].world_size);

@@ -208,14 +208,15 @@ void add_collectives(const Events& events, const EventList& activities, const St
     std::string_view& name = names[given.name];
     if (name.empty()) name = collective_name(events.names[given.name]);
     // NCCL's kernel for sending also does all-to-all, and several sends may be coalesced.
-    const bool sends = name == send_and_receive || (name == "other" && trace.first_send);
+    const bool sends = name == store::send_and_receive || (name == "other" && trace.first_send);
     const Event* launch = launch_of(events, kernel);
-    add_collective({.span = kernel.span(),
-                    .step = 0,
-                    .name = !sends ? name : (trace.first_send ? send_and_receive : "all-to-all"),
-                    .group = given.group != 0 ? base::fnv1a(events.names[given.group]) : 0,
-                    .group_size = given.group_size},
-                   launch ? launch->begin : kernel.begin, on_host, trace);
+    add_collective(
+        {.span = kernel.span(),
+         .step = 0,
+         .name = !sends ? name : (trace.first_send ? store::send_and_receive : "all-to-all"),
+         .group = given.group != 0 ? base::fnv1a(events.names[given.group]) : 0,
+         .group_size = given.group_size},
+        launch ? launch->begin : kernel.begin, on_host, trace);
   }
 }
 

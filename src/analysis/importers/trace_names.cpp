@@ -7,6 +7,7 @@
 #include "base/parse.h"
 #include "base/text.h"
 #include "base/utf8.h"
+#include "metering/store/trace_facts.h"
 
 namespace parajoule::importers::kineto {
 namespace {
@@ -108,7 +109,7 @@ constexpr NameRule<std::string_view> collective_rules[] = {
     {"all-reduce", "allreduce"},
     {"all-gather", "allgather"},
     {"all-to-all", "alltoall dispatch combine"},
-    {send_and_receive, "send recv"},
+    {store::send_and_receive, "send recv"},
     {"broadcast", "broadcast"},
     {"barrier", "barrier"}};
 

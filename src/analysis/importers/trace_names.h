@@ -60,7 +60,6 @@ std::string_view kind_of(std::string_view name);
 /// Returns "all-reduce" or the like for a kernel of NCCL, a transfer of gloo or a `Collective
 /// name`.
 std::string_view collective_name(std::string_view name);
-inline constexpr std::string_view send_and_receive = "send and receive";
 
 /// Returns the wrapper that writes a scope, as `run::Setup::framework` names it, or nothing.
 std::string_view library_of(std::string_view scope);

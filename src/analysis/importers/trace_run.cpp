@@ -207,20 +207,6 @@ std::string missing_ranks_text(std::span<const RankTrace> ranks) {
   return fmt::to_string(fmt::join(ranges, ", "));
 }
 
-void warn_about_ranks(std::span<const RankTrace> ranks, const Matching& matching, OldRun& run) {
-  const auto has_collectives = [](const RankTrace& rank) {
-    return std::ranges::any_of(
-        rank.collectives, [](const Collective& each) { return each.name != send_and_receive; });
-  };
-  if (const std::string missing = missing_ranks_text(ranks); !missing.empty())
-    add_warning(run, "ranks without a usable trace: " + missing);
-  else if (ranks.size() > 1 && matching.collectives == 0 &&
-           std::ranges::any_of(ranks, has_collectives))
-    add_warning(run,
-                "no collective matches between the ranks, so their traces may be of different "
-                "jobs; import each job by itself");
-}
-
 }  // namespace
 
 OldRun run_of(std::span<const RankTrace> ranks) {
@@ -235,7 +221,8 @@ OldRun run_of(std::span<const RankTrace> ranks) {
   for (const RankTrace& rank : ranks) shifts.push_back(rank.base_time - ranks.front().start());
   const Matching matching = match_collectives(ranks, shifts);
   add_matching(matching, facts);
-  warn_about_ranks(ranks, matching, run);
+  if (const std::string missing = missing_ranks_text(ranks); !missing.empty())
+    add_warning(run, "ranks without a usable trace: " + missing);
   Time earliest = 0;
   for (std::size_t i = 0; i < ranks.size(); ++i)
     earliest = std::min(earliest, ranks[i].loop().begin + shifts[i]);

@@ -476,6 +476,7 @@ void load_attribution(const RecordRows& rows, Run& run) {
     times.push_back(of_equal_weight(std::move(steps[i].times), own.steps));
   }
   find_slow_ranks(times, training);
+  if (run.trace && training.slow_ranks.empty()) find_late_rank(*run.trace, times, training);
 }
 
 }  // namespace parajoule::run

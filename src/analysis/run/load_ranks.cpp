@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "analysis/run/loading.h"
+#include "analysis/run/trace_wording.h"
 
 namespace parajoule::run {
 namespace {
@@ -164,6 +165,14 @@ Training trainer_training(const RecordRows& rows, std::span<const store::Node> n
   return training;
 }
 
+/// Sends and receives are never matched.
+bool are_unrelated(const store::TraceFacts& trace, const Training& training) {
+  return training.ranks.size() > 1 && !training.is_pipeline && trace.matched_collectives == 0 &&
+         std::ranges::any_of(trace.collectives, [](const store::TraceItem& collective) {
+           return collective.name != store::send_and_receive;
+         });
+}
+
 }  // namespace
 
 void load_ranks(const RecordRows& rows, Run& run) {
@@ -175,6 +184,8 @@ void load_ranks(const RecordRows& rows, Run& run) {
   if (run.trace && training.doubt)
     training.doubt = fmt::format("has the traces of only {} of {} ranks", training.ranks.size(),
                                  rows.program.front().ranks);
+  if (run.trace && !training.doubt && are_unrelated(*run.trace, training))
+    training.doubt = unrelated_traces;
   if (run.sample && training.doubt != several_trainings) training.doubt.reset();
   training.steps = std::ranges::max_element(training.ranks, {}, &Rank::steps)->steps;
   // With a common budget, a step has one batch for each rank, whichever ranks take them.

@@ -17,6 +17,19 @@ std::map<Activity, base::Seconds> own_step_by_activity(const Rank& rank) {
   return times;
 }
 
+/// Whether the rank at `place` exceeds the ranks' mean in each step, apart from a warm-up.
+bool is_always_slower(std::span<const std::vector<StepTimes>> times, std::size_t place,
+                      bool has_warm_up) {
+  std::size_t steps = times[place].size();
+  for (const std::vector<StepTimes>& rank : times) steps = std::min(steps, rank.size());
+  for (std::size_t step = has_warm_up && steps > 1 ? 1 : 0; step < steps; ++step) {
+    base::Seconds sum{0};
+    for (const std::vector<StepTimes>& rank : times) sum += rank[step].own();
+    if (times[place][step].own() <= sum / double(times.size())) return false;
+  }
+  return true;
+}
+
 /// The rank that most of the waiting is for is slow if its own steps are longer too.
 std::optional<SlowRank> late_rank(const store::TraceFacts& trace, const Training& training) {
   constexpr double most = 0.8;
@@ -50,6 +63,17 @@ std::optional<double> transfer_share(const Run& run, const Rank& rank) {
   return waited > base::Seconds(0) ? std::clamp(own->transfer / waited, 0.0, 1.0) : 1;
 }
 
+void find_late_rank(const store::TraceFacts& trace, std::span<const std::vector<StepTimes>> times,
+                    Training& training) {
+  const std::optional<SlowRank> slow = late_rank(trace, training);
+  if (!slow) return;
+  const auto place = std::ranges::find(training.ranks, slow->rank, &Rank::rank);
+  if (place != training.ranks.end() &&
+      is_always_slower(times, std::size_t(place - training.ranks.begin()),
+                       trace.begins_with_first_step))
+    training.slow_ranks = {*slow};
+}
+
 void load_trace(const store::TraceFacts& trace, Training& training) {
   // The profiler has skipped the warm-up, so the first step counts like any other.
   if (!trace.begins_with_first_step || training.steps == 1)
@@ -57,8 +81,6 @@ void load_trace(const store::TraceFacts& trace, Training& training) {
       rank.settled = rank.whole;
       rank.settled_steps = rank.steps;
     }
-  if (const auto slow = late_rank(trace, training); slow && training.slow_ranks.empty())
-    training.slow_ranks = {*slow};
 }
 
 }  // namespace parajoule::run

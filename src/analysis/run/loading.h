@@ -146,7 +146,10 @@ RecurringCosts load_recurring_costs(const RecordRows& rows, const Run& run,
 void load_program(const RecordRows& rows, Training& training);  // load_program.cpp
 /// Returns the share of a rank's waiting that its trace shows to be transfer.
 std::optional<double> transfer_share(const Run& run, const Rank& rank);  // load_trace.cpp
-/// Completes the training of a trace, which has too few steps for the usual tests.
+/// Names the slow rank of a trace, which has too few steps for the usual test.
+void find_late_rank(const store::TraceFacts& trace, std::span<const std::vector<StepTimes>> times,
+                    Training& training);  // load_trace.cpp
+/// Sets which steps of a trace are settled.
 void load_trace(const store::TraceFacts& trace, Training& training);  // load_trace.cpp
 
 }  // namespace parajoule::run

@@ -75,7 +75,7 @@ std::string_view trace_kind_title(std::string_view kind) {
   constexpr std::pair<std::string_view, std::string_view> titles[] = {
       {gap_kind::data_wait, "data wait"},    {gap_kind::between_steps, "between steps"},
       {gap_kind::allocation, "allocation"},  {gap_kind::host_work, "host's work"},
-      {gap_kind::launch, "kernel launches"}, {gap_kind::queued, "queued kernels"}};
+      {gap_kind::launch, "kernel launches"}, {gap_kind::queued, "no visible cause"}};
   for (const auto& [key, title] : titles)
     if (key == kind) return title;
   return kind;
@@ -92,6 +92,7 @@ std::string trace_item_title(const store::TraceItem& item) {
 
 std::vector<std::string> trace_doubts(const Run& run) {
   constexpr std::size_t most_warnings = 4;
+  constexpr int fewest_sure_steps = 12;
   const store::TraceFacts& trace = *run.trace;
   std::vector<std::string> doubts;
   for (const store::Note& note : run.notes)
@@ -100,7 +101,7 @@ std::vector<std::string> trace_doubts(const Run& run) {
     doubts.resize(most_warnings - 1);
     doubts.push_back(fmt::format("the record has {} more such notes", all - doubts.size()));
   }
-  if (run.training->doubt)
+  if (run.training->doubt && run.training->doubt != unrelated_traces)
     doubts.emplace_back(
         "without the other ranks' traces, a late rank cannot be told from a slow network, and "
         "their own losses are unknown");
@@ -109,6 +110,10 @@ std::vector<std::string> trace_doubts(const Run& run) {
         "the trace marks no steps, so it counts as one; call the profiler's step()");
   else if (run.training->steps == 1)
     doubts.emplace_back("one step cannot show what recurs; trace three or more");
+  else if (!run.training->slow_ranks.empty() && run.training->steps < fewest_sure_steps)
+    doubts.push_back(
+        fmt::format("a rank may be the slowest in {} steps by chance; trace {} or more",
+                    run.training->steps, fewest_sure_steps));
   if (trace.begins_with_first_step)
     doubts.emplace_back(
         "the trace includes the first step; skip that with the profiler's schedule");

@@ -11,6 +11,11 @@
 
 namespace parajoule::run {
 
+/// This is the doubt about a training whose traced ranks share no collective.
+inline constexpr std::string_view unrelated_traces =
+    "has no collective that matches between its ranks, so their traces may be of different jobs; "
+    "import each job by itself";
+
 /// Returns a time of all ranks as its share of the loop.
 double share_of_trace(const Run& run, base::Seconds time);
 /// Returns the same as a mean for one step of one rank.

@@ -33,6 +33,9 @@ inline constexpr std::string_view launch = "launch";
 inline constexpr std::string_view queued = "queued";  ///< The kernel had been launched already.
 }  // namespace gap_kind
 
+/// This is the name of messages between two ranks among the collectives.
+inline constexpr std::string_view send_and_receive = "send and receive";
+
 /// A rank's part in the collectives that were matched with those of other ranks.
 struct TraceRank {
   int rank = 0;

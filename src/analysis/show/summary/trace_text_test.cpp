@@ -189,9 +189,32 @@ TEST_F(Traces, ALateRankIsNamedDespiteItsClock) {
   ASSERT_THAT(findings, testing::SizeIs(1));
   EXPECT_EQ(findings[0].cause, "slow_rank");
   EXPECT_THAT(findings[0].ranks, ElementsAre(1));
+  EXPECT_THAT(verdict, HasSubstr("the slowest in 3 steps by chance"));
   EXPECT_EQ(traced.trace->matched_collectives, 6);
   EXPECT_NEAR(traced.trace->ranks.at(1).clock_offset.count(), -7, 1e-6);
   EXPECT_NEAR(traced.trace->ranks[1].caused_wait.count(), 0.09, 1e-4);
+}
+
+TEST_F(Traces, ARankThatIsLateInOnlySomeStepsIsNotSlow) {
+  std::vector<std::string> texts;
+  for (const int rank : {0, 1}) {
+    int number = 0;
+    const auto step = [&](MadeUpTrace& trace) {
+      const int late_rank = number++ % 2;
+      const double delay = late_rank == 0 ? 2000 : 60'000;
+      trace.compute("aten::linear", "gemm", 20'000);
+      trace.backward([&] {
+        const double end = trace.gpu_done() + 20'500 + delay;
+        trace.compute("aten::mm", "gemm", 20'000 + (rank == late_rank ? delay : 0));
+        trace.all_reduce(end);
+      });
+      trace.update(1000);
+    };
+    texts.push_back(with_steps(5, step, MadeUpTrace(rank, 2)).text());
+  }
+  import(texts);
+  ASSERT_THAT(findings, testing::SizeIs(1));
+  EXPECT_EQ(findings[0].cause, "uneven_steps");
 }
 
 TEST_F(Traces, ASlowNetworkNamesNoRank) {
@@ -363,6 +386,8 @@ TEST_F(Traces, RanksArePairedByTheNearestStart) {
 TEST_F(Traces, RanksWithoutACommonCollectiveAreDoubted) {
   import({gloo_rank(0), gloo_rank(1, 30e6, "gloo:all_gather")});
   EXPECT_THAT(verdict, HasSubstr("may be of different jobs"));
+  ASSERT_THAT(findings, testing::SizeIs(1));
+  EXPECT_EQ(findings[0].cause, "unknown_wait");
 }
 
 /// Returns a log of two GPUs with a sample in each second of two minutes, except in a pause.
