@@ -122,6 +122,11 @@ class Programs(unittest.TestCase):
         features = frozenset({"kept_gradients", "kept_view", "large_layer"})
         self.assertEqual(failures([Program(1303, features, "synchronous")]), [])
 
+    def test_zeroing_after_the_first_step_is_no_change_of_the_second(self) -> None:
+        features = frozenset({"find_unused_parameters", "resumed", "samples", "three_ranks",
+                              "unused_in_some_steps", "zero_in_place"})
+        self.assertEqual(failures([Program(1826, features, "synchronous")]), [])
+
     def test_a_server_takes_over_moments_of_mixed_types(self) -> None:
         self.assertEqual(failures([
             Program(2666, frozenset({"mixed_types", "adagrad"}), "backup_workers"),

@@ -187,6 +187,8 @@ class Reducer:
             self._training.begin_all_reduce(progress)
             self._training.require_gradients()
             self._end_all_reduce()
+            # What the program does to the gradients from now on belongs to the next step.
+            self._gradients.all_reduced(keeps_watching=False)
         self._training.update()
         self._end_step(in_passes)
         return loss
