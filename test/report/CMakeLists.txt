@@ -18,7 +18,7 @@ report_cases(reading partly_metered sweep_of_methods published_study names_stay_
 report_cases(methods target_first servers compressions containers own_pace older_records ended_at_the_target elastic one_run)
 report_cases(job_page first_screen many_ranks two_versions unequal_length unrelated interrupted
   attempts_differ restarted_twice)
-report_cases(verdict one_verdict guard name_means_repeats stopped_samples whole_job scores
+report_cases(verdict one_verdict breakdown guard name_means_repeats stopped_samples whole_job scores
   scores_of_trainer)
 report_cases(simulated simulated_ranking simulated_labels simulated_beside_real simulated_beside_published
   simulated_steps simulated_ending simulated_phases)

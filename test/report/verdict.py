@@ -97,6 +97,18 @@ def one_verdict(bench: Bench) -> None:
     assert definitions[0].items() <= definitions[1].items()
 
 
+def breakdown(bench: Bench) -> None:
+    """The short run ends before an evaluation is due, so it must not seem to have saved one."""
+    write_side(bench, "before", 1, evaluation=5)
+    write_side(bench, "short", 1, epochs=1, steps=8)
+    write_side(bench, "long", 1, epochs=6)
+    for name, has_saved in (("short", False), ("long", True)):
+        bench.report("before", name)
+        text = (bench.folder / "page/index.html").read_text()
+        rows = text[text.index("energy went, per token"):].partition("</table>")[0]
+        assert (">evaluation<" in rows) == has_saved, rows
+
+
 def guard(bench: Bench) -> None:
     """The worse version is the shorter one, so its whole runs take less."""
     write_side(bench, "base", 3, epochs=6)
@@ -241,7 +253,8 @@ def scores_of_trainer(bench: Bench) -> None:
 
 
 CASES = {function.__name__: function for function in (
-    one_verdict, guard, name_means_repeats, stopped_samples, whole_job, scores, scores_of_trainer)}
+    one_verdict, breakdown, guard, name_means_repeats, stopped_samples, whole_job, scores,
+    scores_of_trainer)}
 
 
 if __name__ == "__main__":

@@ -225,6 +225,7 @@ std::optional<Verdict> verdict_on(VersionRuns first, VersionRuns second, energy:
       verdict.once[i] += run.once * (1 / double(runs.size()));
     }
     verdict.per_unit[i] = mean_cost_per(runs, verdict.unit);
+    verdict.counted[i] = runs;
     verdict.runs[i] = int(runs.size());
     verdict.work[i] = mean_count(runs, verdict.unit);
   }

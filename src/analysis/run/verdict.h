@@ -61,6 +61,8 @@ struct Verdict {
   std::vector<Cause> causes = {};     ///< The largest comes first.
   std::array<Cost, 2> per_unit = {};  ///< the means of `Work::cost_per`
   std::array<Cost, 2> once = {};      ///< the means of `Work::once`
+  /// These are the versions' runs, with the pauses and the compilation that count as recurring.
+  std::array<std::vector<Work>, 2> counted = {};
   std::vector<UnseenPause> unseen = {};
   std::vector<Activity> never_seen = {};  ///< as `pauses_never_seen` gives them for the whole job
   /// The versions whose unknown padding may be why their samples have other numbers of tokens.

@@ -187,9 +187,32 @@ std::optional<run::WorkUnit> unit_of_unequal_work(const std::vector<Version>& ve
   return most > 1.01 * least ? std::optional(unit) : std::nullopt;
 }
 
+/// Returns the costs of a version's runs. Those of a unit of work are the verdict's, if there is
+/// one.
+std::vector<run::Attribution> costs_of(const std::vector<Version>& versions, std::size_t version,
+                                       std::optional<run::WorkUnit> unit,
+                                       const std::optional<WorkVerdict>& verdict) {
+  std::vector<run::Attribution> costs;
+  if (!unit) {
+    for (const RunDigest* run : versions[version].runs) costs.push_back(*run->activities);
+    return costs;
+  }
+  for (const run::Work& run :
+       verdict ? verdict->found.counted.at(version) : work_of(versions[version].runs)) {
+    run::Attribution& per_unit = costs.emplace_back();
+    for (const run::ActivityNames& names : run::activities)
+      per_unit[names.activity] = run.recurring.activities[names.activity] * (1 / run.count(*unit));
+  }
+  return costs;
+}
+
 /// Without a common label, the amounts are the seconds of all ranks.
-Breakdown by_activity(const std::vector<Version>& versions, std::optional<energy::Label> label) {
+Breakdown by_activity(const std::vector<Version>& versions, std::optional<energy::Label> label,
+                      const std::optional<WorkVerdict>& verdict) {
   const auto work = unit_of_unequal_work(versions);
+  std::vector<std::vector<run::Attribution>> runs;
+  for (std::size_t i = 0; i < versions.size(); ++i)
+    runs.push_back(costs_of(versions, i, work, verdict));
   const terminal::EnergyUnit unit = run::unit_of(*versions.front().mean);
   Breakdown all{"Where the ranks' time went", "s"};
   if (label)
@@ -197,12 +220,10 @@ Breakdown by_activity(const std::vector<Version>& versions, std::optional<energy
            unit.joules};
   const auto add = [&](Breakdown::Part part,
                        const std::function<run::Cost(const run::Attribution&)>& cost_in) {
-    for (const Version& version : versions) {
+    for (const std::vector<run::Attribution>& version : runs) {
       std::vector<double> values;
-      for (const RunDigest* run : version.runs) {
-        const run::Cost cost =
-            work ? cost_in(run->work->recurring.activities) * (1 / run->work->count(*work))
-                 : cost_in(*run->activities);
+      for (const run::Attribution& costs : version) {
+        const run::Cost cost = cost_in(costs);
         values.push_back(label ? cost.energy(*label).value : cost.time.count());
       }
       part.amounts.push_back(*sample_of(values));
@@ -301,7 +322,8 @@ Table breakdown_table(Breakdown all, const std::vector<Version>& versions) {
   return table;
 }
 
-Table energy_table(const std::vector<Version>& versions) {
+Table energy_table(const std::vector<Version>& versions,
+                   const std::optional<WorkVerdict>& verdict) {
   auto label = versions.front().mean->label();
   if (label != versions.back().mean->label()) label.reset();
   // An energy that lacks a device for a part of the time would pass for a saving.
@@ -311,7 +333,7 @@ Table energy_table(const std::vector<Version>& versions) {
     return std::ranges::all_of(version.runs, &RunDigest::has_phases);
   };
   if (std::ranges::all_of(versions, has_phases))
-    return breakdown_table(by_activity(versions, label), versions);
+    return breakdown_table(by_activity(versions, label, verdict), versions);
   return label ? breakdown_table(by_device(versions, *label), versions) : Table{};
 }
 
@@ -322,7 +344,7 @@ void add_overview(const Request& request, Page& page) {
   if (versions.empty()) return;
   const bool has_target = request.target.is_set() || versions.front().point.target.is_set();
   page.overview = {.jobs = {},
-                   .energy = energy_table(versions),
+                   .energy = energy_table(versions, page.verdict),
                    .follows_answer = versions.size() > 1 || has_target || !request.saved.empty() ||
                                      !request.simulated.empty()};
   if (versions.size() > 1)
