@@ -214,6 +214,7 @@ class Everywhere(Case):
     OUTSIDE = ("phases.guard.", "logs.guard.", "phases.models.call", "phases.communication._mark",
                "phases.recorder.hand_on", "phases.recorder.trim", "phases.recorder._add_with_event",
                "phases.marks.marked_", "phases.marks.mark_and_patch", "phases.marks.metered",
+               "phases.marks.__call__",
                "phases.steps.__init__", "phases.flops.note", "logs.log._metrics",
                "logs.log.check_factors", "logs.log.within")
 

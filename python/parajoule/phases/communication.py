@@ -110,7 +110,7 @@ class Communication:
             caller = sys._getframe().f_back
             if caller and caller.f_code.co_name == "wait_stream":
                 caller = caller.f_back
-            marked = module_of(caller).startswith("torch.distributed.")
+            marked = (self._recorder.safely(module_of, caller) or "").startswith("torch.distributed.")
             waits = marked and self._recorder.safely(self._recorder.trains_on, stream)
             return (waiting if waits else inner)(stream, event)
 

@@ -120,7 +120,7 @@ def _marked_replay(inner: Callable[[Any], Any], recorder: Recorder, inside: set[
 
     @functools.wraps(inner)
     def replay(self: Any) -> Any:
-        thread, caller = get_ident(), module_of(sys._getframe().f_back)
+        thread, caller = get_ident(), recorder.safely(module_of, sys._getframe().f_back) or ""
         in_pass = thread in inside or recorder.marking_thread() == ANY_THREAD
         if in_pass or caller.startswith("torch._inductor."):
             return inner(self)

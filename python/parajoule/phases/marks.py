@@ -106,7 +106,7 @@ def _attach_save(torch: Any, recorder: Recorder) -> None:
 
     @functools.wraps(inner)
     def save(*arguments: Any, **named: Any) -> Any:
-        if module_of(sys._getframe().f_back) == "torch.storage":
+        if recorder.safely(module_of, sys._getframe().f_back) == "torch.storage":
             return inner(*arguments, **named)
         recorder.safely(recorder.enter, kinds.SAVE)
         try:
