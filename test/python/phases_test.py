@@ -46,7 +46,7 @@ data = TensorDataset(torch.randn(640, 64), torch.randint(10, (640,)))
 LOOP = BEGIN + """
 import json, sys, sitecustomize
 def collate(batch):
-    time.sleep(0.03)
+    time.sleep(0.15)  # so long that the pauses of a busy machine are a small part of the loop
     return torch.utils.data.default_collate(batch)
 def passes(x, y):
     loss = torch.nn.functional.cross_entropy(model(x), y)
