@@ -40,7 +40,7 @@ PLANTED = {
     "logging": Planted("between_steps", {"log_every": 1}),
     "no_sync": Planted("missing_no_sync", {"accumulation": 4}, ranks=2),
     "padding": Planted("padding", {"padded_to": 96, "epochs": 4}, ("text", "recurrent")),
-    "recompilation": Planted("recompilation", {"is_compiled": True}),
+    "recompilation": Planted("recompilation", {"is_compiled": True, "epochs": 4}),
     "anomaly": Planted("anomaly_detection", {"anomaly": True}),
     "threads": Planted("too_many_threads", {"threads": 16, "epochs": 4}),
     "batch": Planted("small_batches", {"batch": 1, "epochs": 4}),

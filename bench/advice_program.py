@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
+import gc
 import json
 import os
 import pathlib
@@ -136,6 +137,7 @@ def main(settings: Settings) -> None:
                         collate_fn=Collator(settings.padded_to),
                         worker_init_fn=WorkerStart(settings.worker_start_seconds))
     batches = (ids for _ in range(settings.epochs) for ids in loader)
+    gc.freeze()  # A full collection of PyTorch's objects would take a tenth of so short a loop.
     for number, ids in enumerate(batches, 1):
         updates = number % settings.accumulation == 0
         with model.no_sync() if settings.no_sync and not updates else contextlib.nullcontext():
