@@ -59,7 +59,7 @@ TEST(OldGlibc, AWaitEndsByTimeAndByNotice) {
 }
 
 TEST(OldGlibc, FilesAreSeen) {
-  struct stat seen {};
+  struct stat seen{};
   EXPECT_EQ(::stat("/", &seen), 0);
   EXPECT_TRUE(S_ISDIR(seen.st_mode));
   EXPECT_EQ(::lstat("/proc/self", &seen), 0);

@@ -25,7 +25,7 @@ std::string plain_text(const std::filesystem::path& file, std::size_t most, Link
   const int no_link = links == Links::refused ? O_NOFOLLOW : 0;
   const Descriptor opened(
       open(file.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC | O_NOCTTY | no_link));
-  struct stat about {};
+  struct stat about{};
   if (opened < 0 || fstat(opened, &about) != 0)
     throw wrong(no_link != 0 && errno == ELOOP ? "it is a symbolic link" : std::strerror(errno));
   if (S_ISDIR(about.st_mode)) throw wrong(std::strerror(EISDIR));

@@ -155,9 +155,7 @@ TEST(Settings, AWordThatBeginsWithATildeIsInTheHomeFolder) {
 }
 
 TEST(Settings, ATopLevelKeyHasNoTable) {
-  EXPECT_EQ(refusal([] {
-              Settings("", options, {{"period", "x"}});
-            }),
+  EXPECT_EQ(refusal([] { Settings("", options, {{"period", "x"}}); }),
             "period = x: must be a whole number");
 }
 

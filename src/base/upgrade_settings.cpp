@@ -141,8 +141,8 @@ constexpr auto default_options = std::to_array<DefaultOptions>({
     {"constant cosine step plateau cyclical growing_batch", "warmup_from=learning_rate"},
 });
 
-std::string respelled_key(std::string_view key, std::string_view RenamedKey::*from,
-                          std::string_view RenamedKey::*to) {
+std::string respelled_key(std::string_view key, std::string_view RenamedKey::* from,
+                          std::string_view RenamedKey::* to) {
   const auto* const found = std::ranges::find(renamed_keys, key, from);
   return std::string(found == renamed_keys.end() ? key : found->*to);
 }

@@ -34,7 +34,7 @@ std::string variable(const char* name, const char* otherwise) {
 int number(const char* name, const char* otherwise) { return std::stoi(variable(name, otherwise)); }
 
 void listen() {
-  struct sigaction action {};
+  struct sigaction action{};
   action.sa_handler = [](int) { asked_to_stop = 1; };
   sigaction(SIGUSR1, &action, nullptr);
 }

@@ -154,7 +154,7 @@ void await(Mark mark, const char* kind) {
 
 void await_gpu() {
   std::vector<Mark> ends{end_of(nullptr)};
-  for (const std::lock_guard lock(state().mutex); Queue * queue : device().busy)
+  for (const std::lock_guard lock(state().mutex); Queue* queue : device().busy)
     if (queue->gpu == thread_gpu()) ends.push_back({queue, queue->done + std::ssize(queue->work)});
   for (const Mark end : ends) await(end, "device");
 }

@@ -26,9 +26,8 @@ void*& current_stream() {
 }
 
 standin::Mark launch(Vector x, const std::function<void(Vector)>& kernel) {
-  return standin::in_order(current_stream(), [=] {
-    kernel({standin::bytes_at(x.data()), x.count(), x.element()});
-  });
+  return standin::in_order(current_stream(),
+                           [=] { kernel({standin::bytes_at(x.data()), x.count(), x.element()}); });
 }
 
 standin::Mark fill(Vector x, double value) {

@@ -92,8 +92,7 @@ void expect_sums(
     change(made);
     std::string what;
     for (const auto& [name, value] : settings) what += name + " " + base::written(value) + " ";
-    expect_sent(
-        made, [&](int rank) { return round_a_ring(sums, rank, ranks); }, what);
+    expect_sent(made, [&](int rank) { return round_a_ring(sums, rank, ranks); }, what);
   }
 }
 

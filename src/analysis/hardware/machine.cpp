@@ -90,7 +90,7 @@ void take_loading(Machine& machine, base::TomlTable table) {
 
 struct KernelKey {
   std::string_view name;
-  double Kernels::*member;
+  double Kernels::* member;
   double least, most;
 };
 constexpr std::array<KernelKey, 14> kernel_keys{

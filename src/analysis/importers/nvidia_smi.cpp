@@ -369,7 +369,7 @@ class NvidiaSmiReader {
       }
     if (gaps.empty()) return;
     auto gap = gaps.begin();
-    for (std::size_t i = 0; store::Reading & reading : std::exchange(run_.readings, {})) {
+    for (std::size_t i = 0; store::Reading& reading : std::exchange(run_.readings, {})) {
       for (; gap != gaps.end() && gap->first == i; ++gap) run_.readings.push_back(gap->second);
       run_.readings.push_back(std::move(reading));
       ++i;

@@ -271,8 +271,8 @@ NameId Events::name_at(Lane lane, Time moment) const {
 Events parse_events(const std::function<std::string_view()>& next_block, const std::string& path) {
   Events events;
   EventCollector collector(events, path);
-  const TraceOutline outline = each_event(
-      next_block, [&](const EventFields& fields) { collector.add(fields); }, path);
+  const TraceOutline outline =
+      each_event(next_block, [&](const EventFields& fields) { collector.add(fields); }, path);
   events.is_cut_off = outline.is_cut_off;
   events.lacks_events = outline.is_cut_off && !collector.has_closing_span();
   events.damaged_events += outline.damaged_events;

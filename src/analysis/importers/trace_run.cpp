@@ -53,8 +53,8 @@ void shorten(Items& items) {
 
 TraceFacts facts_of(std::span<const RankTrace> ranks) {
   TraceFacts all = ranks.front().facts;
-  constexpr Items TraceFacts::*lists[] = {&TraceFacts::kernels, &TraceFacts::operators,
-                                          &TraceFacts::gaps, &TraceFacts::collectives};
+  constexpr Items TraceFacts::* lists[] = {&TraceFacts::kernels, &TraceFacts::operators,
+                                           &TraceFacts::gaps, &TraceFacts::collectives};
   for (const RankTrace& rank : ranks.subspan(1)) {
     for (const auto time :
          {&TraceFacts::loop, &TraceFacts::computing, &TraceFacts::copying,

@@ -36,7 +36,7 @@ std::optional<Measured> measured(const std::vector<double>& values, double half_
 
 /// The different words of all runs, in the order in which each comes first.
 std::vector<std::string> words_of(const std::vector<Point>& runs,
-                                  std::vector<std::string> Point::*words) {
+                                  std::vector<std::string> Point::* words) {
   std::vector<std::string> all;
   std::unordered_set<std::string_view> known;
   for (const Point& run : runs)
@@ -47,7 +47,7 @@ std::vector<std::string> words_of(const std::vector<Point>& runs,
 
 /// Of one number that runs may lack.
 std::optional<Measured> over_runs(const std::vector<Point>& runs,
-                                  std::optional<Measured> Point::*number) {
+                                  std::optional<Measured> Point::* number) {
   std::vector<double> values;
   double half_unit = 0;
   for (const Point& run : runs)

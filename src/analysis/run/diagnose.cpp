@@ -128,7 +128,7 @@ Finding step_delay_finding(const Training& training, Activity own, Activity wait
   return finding;
 }
 
-std::int64_t most_of(const Training& training, std::int64_t Rank::*count) {
+std::int64_t most_of(const Training& training, std::int64_t Rank::* count) {
   return (*std::ranges::max_element(training.ranks, {}, count)).*count;
 }
 

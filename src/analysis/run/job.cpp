@@ -122,7 +122,7 @@ std::int64_t Job::steps_before(std::size_t record) const {
   return steps;
 }
 
-std::int64_t Job::known_sum(std::int64_t Attempt::*count) const {
+std::int64_t Job::known_sum(std::int64_t Attempt::* count) const {
   const auto lacks_it = [&](const Attempt& attempt) {
     return attempt.steps > 0 && attempt.*count == 0;
   };

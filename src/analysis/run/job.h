@@ -139,7 +139,7 @@ struct Job {
   std::optional<double> amount_before(std::size_t record, Factor factor, energy::Label label) const;
 
   /// Returns the samples or tokens of all attempts, or 0 if one with steps does not know them.
-  std::int64_t known_sum(std::int64_t Attempt::*count) const;
+  std::int64_t known_sum(std::int64_t Attempt::* count) const;
 
   /// These return the work of all attempts, or of those in the last record; none without steps.
   std::optional<Work> work() const;
@@ -150,7 +150,7 @@ struct Job {
   Scores scores() const;
 
   template <class Value>
-  Value sum(Value Attempt::*member) const {
+  Value sum(Value Attempt::* member) const {
     Value all{};
     for (const Attempt& attempt : attempts) all += attempt.*member;
     return all;

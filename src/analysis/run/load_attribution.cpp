@@ -96,7 +96,7 @@ RankSteps steps_of_rank(const ProcessRows& rows, Span run) {
   const auto step_at = [&](Seconds moment) {
     return std::size_t(std::ranges::upper_bound(ends, moment) - ends.begin());
   };
-  const auto spread = [&](Seconds StepTimes::*time, Span span) {
+  const auto spread = [&](Seconds StepTimes::* time, Span span) {
     for (std::size_t step = step_at(span.begin); span.begin < span.end; ++step) {
       const Seconds until = step < ends.size() ? std::min(ends[step], span.end) : span.end;
       found.times[step].*time += until - span.begin;

@@ -11,7 +11,7 @@ using WorkByStage = std::map<std::size_t, store::StageWork>;
 
 /// Returns a stage's part of a rank's passes. The phases of a killed run go further than `work`.
 double share_of_passes(const WorkByStage& work, std::size_t stage,
-                       base::Seconds store::StageWork::*pass) {
+                       base::Seconds store::StageWork::* pass) {
   base::Seconds all(0);
   for (const auto& [number, done] : work) all += done.*pass;
   return all > base::Seconds(0) ? work.at(stage).*pass / all : 1 / double(work.size());

@@ -45,7 +45,7 @@ void move_stall_in_rows(const LongStep& step, ProcessRows& rows) {
   Seconds& waited = rows.steps[std::size_t(step.place)].waited;
   waited -= std::min(waited, stalled_waiting(step, rows.sums));
   std::vector<store::Phase> phases;
-  for (Seconds now = rows.phases.front().begin; store::Phase & phase : rows.phases) {
+  for (Seconds now = rows.phases.front().begin; store::Phase& phase : rows.phases) {
     const auto take = [&](energy::Span span) {
       const Seconds time = span.within({step.begin.at, step.end.at}).length() * stalled_part(step);
       if (time > Seconds(0))

@@ -76,7 +76,7 @@ class RandomJob {
     for (int attempts = 1 + draw(3); attempts > 0; --attempts) {
       const MadeUpPart::Stint stint{0, nodes_, now_ + between(15, 40), 8 + draw(30),
                                     between(0.8, 1.2)};
-      for (int rank = 0; MadeUpPart & part : alive) part.stints.emplace_back(stint).rank = rank++;
+      for (int rank = 0; MadeUpPart& part : alive) part.stints.emplace_back(stint).rank = rank++;
       now_ = stint.begin + stint.steps * stint.step_seconds;
       steps_.push_back(stint.steps);
       if (attempts == 1 || has_srun_) continue;
@@ -133,7 +133,7 @@ class RandomJob {
   /// A file from the future is being written, however long the test takes.
   std::vector<path> start(std::vector<MadeUpPart> parts) {
     std::vector<path> files;
-    for (int node = 0; MadeUpPart & part : parts) {
+    for (int node = 0; MadeUpPart& part : parts) {
       has_srun_ ? place_under_srun(part, node++) : place_by_roll(part);
       id_ = part.part.id;
       set_written(files.emplace_back(part.write(folder_.path())), hours(1));

@@ -187,9 +187,8 @@ TEST(Waiting, ForALateStartIsNoPartOfLocalStepsOrOfALongFirstStep) {
 }
 
 TEST(SlowRank, IsNamedAlsoIfItsLoaderDelaysItMore) {
-  const Training training = in_step(30, [](int rank, int) {
-    return rank == 1 ? Work{1.4, "data_wait", 0.45} : Work{1};
-  });
+  const Training training =
+      in_step(30, [](int rank, int) { return rank == 1 ? Work{1.4, "data_wait", 0.45} : Work{1}; });
   EXPECT_THAT(titles_of(training), ElementsAre("data wait on rank 1", "slow rank 1"));
 }
 
@@ -313,11 +312,8 @@ TEST(Training, IsKeptWhenNodesAreMerged) {
 TEST(Training, IsNotMergedWithACopyOfItself) {
   const store::TemporaryFolder folder;
   const auto file = measure::made_record(folder, two_ranks());
-  EXPECT_THAT(
-      [&] {
-        measure::merge(std::vector{file, file}, folder.path() / "merged");
-      },
-      testing::ThrowsMessage<base::Error>(testing::HasSubstr("same steps of rank 0")));
+  EXPECT_THAT([&] { measure::merge(std::vector{file, file}, folder.path() / "merged"); },
+              testing::ThrowsMessage<base::Error>(testing::HasSubstr("same steps of rank 0")));
 }
 
 TEST(Training, CountsOnceWhatMergedNodesShare) {

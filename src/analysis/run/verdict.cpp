@@ -69,7 +69,7 @@ void count_all_compilation(std::span<const Work> all, Versions& versions, WorkUn
 /// How a run's number and its error are found.
 struct Compared {
   std::function<double(const Work&)> amount;
-  double Scatter::*error;
+  double Scatter::* error;
 };
 
 /// Returns the logarithm of the mean, with the relative deviation of what it averages. Few repeats

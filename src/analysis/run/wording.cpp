@@ -33,7 +33,7 @@ std::string models_text(const Texts& models) {
 /// Returns the mean over the GPUs that have the number.
 template <class Number>
 std::optional<Number> mean_of(std::span<const Gpu* const> gpus,
-                              std::optional<Number> Gpu::*number) {
+                              std::optional<Number> Gpu::* number) {
   Number sum{};
   double count = 0;
   for (const Gpu* gpu : gpus) {

@@ -237,7 +237,7 @@ class MadeUpDays {
   }
 
   void deliver() {
-    for (int gpu = 0; Rank & rank : ranks_)
+    for (int gpu = 0; Rank& rank : ranks_)
       std::ofstream(files_.folder() / fmt::format("{}-{}", attempt_, gpu++), std::ios::app)
           << std::exchange(rank.lines, {});
     readings_.clear();
@@ -246,7 +246,7 @@ class MadeUpDays {
       const double at = double(rounds_) / options_.hertz + 1e-7;
       for (int i = 0; i < host_sources; ++i)
         readings_.push_back({i, base::Seconds(at), at * host_watts / host_sources});
-      for (int gpu = 0; Rank & rank : ranks_)
+      for (int gpu = 0; Rank& rank : ranks_)
         read_gpu(rank, host_sources + gpu_sources * gpu++, at,
                  rounds_ % std::lround(options_.hertz) == 0, readings_);
     }

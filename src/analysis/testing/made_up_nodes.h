@@ -85,10 +85,7 @@ struct MadeUpPart {
         .started_utc = store::written_utc(std::chrono::system_clock::time_point(
             std::chrono::round<std::chrono::milliseconds>(start))),
         .part = part,
-        .file_system =
-            [](const auto&) {
-              return store::FileSystem{"nfs", false, true};
-            },
+        .file_system = [](const auto&) { return store::FileSystem{"nfs", false, true}; },
         .write_every = base::Seconds(1e6),
         .full_detail = base::Seconds(1e6)};
     if (keeps_sum) options.summarise = node_sum_data;

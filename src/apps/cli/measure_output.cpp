@@ -36,7 +36,7 @@ namespace {
 /// an end of the line where a writer was killed within one. Rows of other columns are refused.
 std::string before_rows(const std::string& name, int file) {
   if (terminal::given_open(name)) return exports::measure_csv_head();
-  struct stat status {};
+  struct stat status{};
   if (fstat(file, &status) != 0) return "";
   if (status.st_size == 0) return exports::measure_csv_head();
   std::ifstream there(name, std::ios::binary);

@@ -29,7 +29,7 @@ void take_output(launch::Child& child, Answer& answer) {
 }
 
 std::optional<std::uint64_t> size_of(const std::filesystem::path& path) {
-  struct statvfs status {};
+  struct statvfs status{};
   if (::statvfs(path.c_str(), &status) != 0 || ::access(path.c_str(), W_OK) != 0) return {};
   return std::uint64_t(status.f_blocks) * status.f_frsize;
 }

@@ -55,7 +55,7 @@ std::string listing() {
 
 std::vector<Cost> costs_of(const Arguments& given, int stages) {
   std::vector<Cost> costs(static_cast<std::size_t>(stages));
-  const auto fill = [&](const char* flag, const std::vector<double>& times, double Cost::*part) {
+  const auto fill = [&](const char* flag, const std::vector<double>& times, double Cost::* part) {
     const bool cuts = part == &Cost::transfer;
     const std::size_t count = costs.size() - std::size_t(cuts);
     if (times.size() > 1 && times.size() != count)

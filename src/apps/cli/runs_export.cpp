@@ -70,7 +70,7 @@ void export_tensorboard(const store::Reader& record, const path& logs) {
 /// An export whose option takes the place to write to.
 struct NamedExport {
   const char* option;
-  std::string ExportOptions::*place;
+  std::string ExportOptions::* place;
   void (*write)(const store::Reader&, const path&);
 };
 constexpr NamedExport named_exports[] = {

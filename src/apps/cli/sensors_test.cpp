@@ -35,8 +35,7 @@ meter::Options options_of(const MadeUpTree& tree) {
 }
 
 /// Time that passes only while somebody waits: `at_step` is told of it.
-meter::Pace made_up_pace(
-    double& seconds, std::function<void()> at_step = [] {}) {
+meter::Pace made_up_pace(double& seconds, std::function<void()> at_step = [] {}) {
   return {.now = [&seconds] { return Seconds(seconds += 1e-6); },
           .pause =
               [&seconds, at_step](Seconds time) {

@@ -63,8 +63,7 @@ class Sweep {
   /// False if somebody asked for an end meanwhile.
   bool ready(std::size_t i) {
     if (warm_ || thermometers_) {
-      const Rested rested = rest(
-          study_, [this] { return thermometers_->warmest(); }, signals_);
+      const Rested rested = rest(study_, [this] { return thermometers_->warmest(); }, signals_);
       if (rested == Rested::interrupted) return false;
       if (rested == Rested::still_warm)
         say(i, fmt::format(

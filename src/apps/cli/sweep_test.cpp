@@ -271,15 +271,11 @@ TEST(Rest, EndsWhenTheMachineIsCoolOrAtItsLongest) {
   EXPECT_EQ(rest(study, next, signals, base::Seconds(0.001)), Rested::enough);
   EXPECT_TRUE(temperatures.empty());
   study.cool_down = base::Seconds(0.01);
-  EXPECT_EQ(rest(
-                study, [] { return 80; }, signals, base::Seconds(0.001)),
-            Rested::still_warm);
+  EXPECT_EQ(rest(study, [] { return 80; }, signals, base::Seconds(0.001)), Rested::still_warm);
   raise(SIGTERM);
   study.cool_to_celsius.reset();
   study.cool_down = base::Seconds(3600);
-  EXPECT_EQ(rest(
-                study, [] { return 80; }, signals),
-            Rested::interrupted);
+  EXPECT_EQ(rest(study, [] { return 80; }, signals), Rested::interrupted);
 }
 
 /// As often as KILLS says, at moments that nobody chose.

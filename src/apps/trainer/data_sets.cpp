@@ -187,7 +187,7 @@ std::vector<data::Text> open_texts(const data::Kind& kind, const base::Settings&
 }
 
 int check_text(const data::Kind& kind, const base::Settings& settings) {
-  for (const Part* part = parts; data::Text & text : open_texts(kind, settings)) {
+  for (const Part* part = parts; data::Text& text : open_texts(kind, settings)) {
     text.cut(1, INT64_MAX);
     std::cout << fmt::format("{}: {} tokens, the largest is {}\n", part++->name, text.tokens(),
                              text.scan(text.tokens()));

@@ -55,7 +55,7 @@ std::string id_of(const Forecasts& f, std::size_t variable) {
 }
 
 report::Curve curve(const Forecasts& f, std::string name, std::size_t variable,
-                    double Skill::*number) {
+                    double Skill::* number) {
   const Axis axis = axis_of(f.interval, f.skills.size());
   report::Curve curve{.name = std::move(name), .marks = {}};
   for (std::size_t step = 0; step < f.skills.size(); ++step)

@@ -52,7 +52,7 @@ base::Descriptor make_shared_folder(const path& name) {
   if (mkdir(name.c_str(), 0700) != 0 && errno != EEXIST) throw unusable(name, errno);
   base::Descriptor folder(open(name.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
   if (folder < 0 && errno == ENOENT) return folder;
-  struct stat status {};
+  struct stat status{};
   if (folder < 0 || fstat(folder, &status) != 0) throw unusable(name, errno);
   if (status.st_uid != getuid() || (status.st_mode & 077) != 0) throw unusable(name, EPERM);
   while (flock(folder, LOCK_SH) != 0)

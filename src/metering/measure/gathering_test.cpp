@@ -95,7 +95,9 @@ TEST_F(InAFolder, TheRecordNamesGpusThatOnlyOtherTasksMayUse) {
   const Gathering here = gathering();
   Page page = example(0);
   page.gpu_files = {folder_.path() / "nvidia1"};
-  { const Lock ended = here.enter(page); }
+  {
+    const Lock ended = here.enter(page);
+  }
   store::Record::Options record = store::options_in(folder_);
   record.kind = store::Kind::measure;
   const Kept kept =
@@ -126,7 +128,9 @@ TEST_F(InAFolder, ATaskThatDiedHoldsNothing) {
 TEST_F(InAFolder, ClearingLeavesThoseWhoLive) {
   const Gathering here = gathering();
   const Lock seat = here.enter(example(2));
-  { const Lock gone = here.enter(example(3)); }
+  {
+    const Lock gone = here.enter(example(3));
+  }
   std::ofstream(here.ready()) << "of an earlier life";
   here.clear();
   EXPECT_THAT(here.pages(), ElementsAre(example(2)));

@@ -32,7 +32,7 @@ std::int64_t dealt(std::int64_t each, std::int64_t steps, int rank, int ranks) {
 }
 
 bool is_own(const path& folder) {
-  struct stat about {};
+  struct stat about{};
   return lstat(folder.c_str(), &about) == 0 && about.st_uid == geteuid();
 }
 
@@ -109,7 +109,7 @@ void Intake::restore_folder() {
 
 /// A file that was renamed is read on from where it was.
 void Intake::add_file(const path& name) {
-  struct stat about {};
+  struct stat about{};
   if (files_.contains(name) || lstat(name.c_str(), &about) != 0) return;
   const auto same =
       std::ranges::find(files_, about.st_ino, [](const auto& file) { return file.second.inode; });
@@ -132,7 +132,7 @@ void Intake::read_file(const path& name, File& file, bool is_last) {
   if (opened < 0) return refuse(errno == ELOOP ? "it is a symbolic link" : std::strerror(errno));
   file.is_writer_gone =
       file.lines.told.facts.contains("locked") && flock(opened, LOCK_EX | LOCK_NB) == 0;
-  struct stat about {};
+  struct stat about{};
   if (fstat(opened, &about) != 0 || !S_ISREG(about.st_mode))
     return refuse("it is not a regular file");
   file.inode = about.st_ino;

@@ -219,7 +219,7 @@ class JoinedRecord : public store::RecordContents {
       lineup_.expected_nodes = std::max(lineup_.expected_nodes, lineup_.nodes + unreadable);
     }
     for (const std::string& text : lineup_.warnings) warn(text);
-    for (auto placement = lineup_.placements.begin(); Part & part : parts_) {
+    for (auto placement = lineup_.placements.begin(); Part& part : parts_) {
       part.place = placement->node;
       part.shift = placement++->shift;
     }
@@ -337,7 +337,7 @@ class JoinedRecord : public store::RecordContents {
   void keep_one_earlier_run() {
     std::set<std::string_view> ids;
     for (const Part& part : parts_) ids.insert(part.record.run().id);
-    for (bool has_one = false; Part & part : parts_) {
+    for (bool has_one = false; Part& part : parts_) {
       const auto earlier = store::find(part.settings, continues_key);
       if (earlier && !ids.contains(*earlier) && !std::exchange(has_one, true)) continue;
       std::erase_if(part.settings, [](const store::Setting& setting) {

@@ -21,7 +21,7 @@ void OuterFile::append(const std::filesystem::path& folder, const std::filesyste
     if (file_ >= 0)
       flock(file_, LOCK_SH | LOCK_NB);  // The lines may say that their file is locked.
   }
-  struct stat about {};
+  struct stat about{};
   if (file_ < 0 || fstat(file_, &about) != 0) return;
   const bool has_room = about.st_blocks < most_unread_blocks;
   if (!has_room) lines = "W the rest of a nested `measure` is missing, because it was not read\n";

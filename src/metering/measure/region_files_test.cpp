@@ -198,7 +198,7 @@ TEST(Intake, FreesWhatItHasReadAndTheFileOfAnEndedProcess) {
   for (int step = 0; step < 10'000; ++step) lines += fmt::format("S {}.000000 8 0.000000\n", step);
   base::write_all(file, lines + "S 10000 ");
   EXPECT_THAT(intake.collect(Seconds(1), false).steps, SizeIs(10'000));
-  struct stat about {};
+  struct stat about{};
   fstat(file, &about);
   EXPECT_LE(512 * about.st_blocks, getpagesize());
   base::write_all(file, "3 0\n");

@@ -33,7 +33,7 @@ std::vector<Relay> Relay::for_files(const std::vector<int>& files) {
     const bool is_socket = getsockopt(file, SOL_SOCKET, SO_TYPE, &type, &size) == 0;
     const bool is_pipe =
         fcntl(file, F_GETPIPE_SZ) >= 0 && (fcntl(file, F_GETFL) & O_ACCMODE) != O_RDONLY;
-    struct stat about {};
+    struct stat about{};
     if (file == STDIN_FILENO || !(is_socket || is_pipe) || fstat(file, &about) != 0) continue;
     const auto [place, is_new] = places.try_emplace({about.st_dev, about.st_ino}, relays.size());
     if (is_new) relays.push_back(Relay(file, is_socket));

@@ -40,9 +40,8 @@ class RollCall : public testing::Test {
   }
 
   Launch join(int least_nodes = 20) const {
-    return join_launch(folder_.path(), "llama", least_nodes, [] {
-      return EarlierRun{"previous", "7 previous.0.db"};
-    });
+    return join_launch(folder_.path(), "llama", least_nodes,
+                       [] { return EarlierRun{"previous", "7 previous.0.db"}; });
   }
 
   static void set_time(const path& file, std::chrono::hours later) {

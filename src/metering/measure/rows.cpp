@@ -72,7 +72,7 @@ std::optional<std::string> clock_text(const meter::SamplingCost& cost) {
 }
 
 store::Node this_node(int number) {
-  struct sysinfo memory {};
+  struct sysinfo memory{};
   sysinfo(&memory);
   store::Node node{.node = number,
                    .boot_id = store::boot_id(),

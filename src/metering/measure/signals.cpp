@@ -14,7 +14,7 @@ namespace {
 constexpr std::array stop_signals = {SIGTSTP, SIGTTIN, SIGTTOU};
 
 bool ignored(int signal) {
-  struct sigaction action {};
+  struct sigaction action{};
   sigaction(signal, nullptr, &action);
   return action.sa_handler == SIG_IGN;
 }

@@ -154,7 +154,9 @@ class Together {
   /// Two that leave at once may both find nobody left, but none finds another who has left after
   /// it.
   void leave() {
-    { const Lock gone = std::move(seat_); }
+    {
+      const Lock gone = std::move(seat_);
+    }
     for (const path& file : gathering_.files())
       if (held(file) && !has_lost_front(file)) return wait_for_who_tells();
     if (!wait_for_keeper()) return;

@@ -50,7 +50,7 @@ std::map<std::string_view, std::string> said(std::string_view text, const fs::pa
 std::string private_text(const fs::path& path) {
   // Looked at by its descriptor, so that nobody can put another file in its place between.
   const base::Descriptor file(::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
-  struct stat about {};
+  struct stat about{};
   if (file < 0 || ::fstat(file, &about) != 0) throw wrong(path, std::strerror(errno));
   if (!S_ISREG(about.st_mode)) throw wrong(path, "is not a regular file");
   if (about.st_uid != ::geteuid()) throw wrong(path, "belongs to another user");

@@ -127,7 +127,9 @@ TEST(Poll, EndsWhileAQuestionIsUnderWay) {
 
 TEST(Poll, OneThatWasNeverBegunAsksNothing) {
   Slow slow;
-  { const auto poll = slow.poll(); }
+  {
+    const auto poll = slow.poll();
+  }
   EXPECT_EQ(slow.asked, 0);
 }
 

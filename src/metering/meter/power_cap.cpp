@@ -109,7 +109,7 @@ std::filesystem::path power_caps_folder() {
   if (geteuid() == 0 || access(common, W_OK) == 0) return common;
   // Files that another user has put there must not decide our limits.
   const std::string own = fmt::format("/dev/shm/parajoule-limits-{}", geteuid());
-  struct stat status {};
+  struct stat status{};
   return lstat(own.c_str(), &status) != 0 || status.st_uid == geteuid() ? own : common;
 }
 

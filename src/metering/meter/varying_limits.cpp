@@ -118,7 +118,7 @@ void VaryingLimits::add_job_variable(const std::string& name, const std::string&
 std::vector<std::size_t> VaryingLimits::find_job() {
   const bool is_given = are_chosen_ || watched_.size() == 1;
   std::vector<std::size_t> places;
-  for (std::size_t place = 0; Watched & one : watched_) {
+  for (std::size_t place = 0; Watched& one : watched_) {
     if (visible_[place].is_free && one.neighbours.job_computes().value_or(is_given))
       places.push_back(place);
     ++place;
@@ -128,7 +128,7 @@ std::vector<std::size_t> VaryingLimits::find_job() {
 
 void VaryingLimits::use(const std::vector<std::size_t>& places) {
   std::set<unsigned> used;
-  for (std::size_t place = 0; Watched & one : watched_) {
+  for (std::size_t place = 0; Watched& one : watched_) {
     one.is_used = std::ranges::count(places, place++) > 0;
     if (one.is_used) used.insert(one.gpu.index);
   }

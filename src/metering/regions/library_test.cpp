@@ -125,7 +125,7 @@ TEST_F(Library, LeavesTheHandlersOfAllSignalsAlone) {
   const auto handlers = [] {
     std::array<void (*)(int), 64> all{};
     for (int signal = 1; signal < 64; ++signal) {
-      struct sigaction action {};
+      struct sigaction action{};
       if (::sigaction(signal, nullptr, &action) == 0) all[std::size_t(signal)] = action.sa_handler;
     }
     return all;
@@ -143,13 +143,17 @@ TEST_F(Library, LeavesTheHandlersOfAllSignalsAlone) {
 TEST_F(Library, InCppARegionEndsWithItsScope) {
   const parajoule::Metering metering;
   parajoule::Region outer("outer");
-  { const parajoule::Region inner = parajoule::Region::exact("inner"); }
+  {
+    const parajoule::Region inner = parajoule::Region::exact("inner");
+  }
   outer.end();
   const parajoule::RegionResult result = outer.result();
   EXPECT_FALSE(result.energies().empty());
   EXPECT_GT(result.seconds(), 0);
   EXPECT_THROW(outer.end(), parajoule::MeterError);
-  { const parajoule::Metering nested; }
+  {
+    const parajoule::Metering nested;
+  }
   EXPECT_EQ(parajoule_running(), 1);
 }
 

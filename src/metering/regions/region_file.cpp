@@ -51,7 +51,7 @@ struct Space {
 };
 
 Space space_in(const std::filesystem::path& folder) {
-  struct statvfs system {};
+  struct statvfs system{};
   if (::statvfs(folder.c_str(), &system) != 0) return {};
   const auto total = std::int64_t(system.f_blocks * system.f_frsize);
   // A tmpfs without a size limit reports no blocks at all.
@@ -69,7 +69,7 @@ bool is_crowded(const std::filesystem::path& folder, std::int64_t spare) {
   std::error_code failed;
   for (std::filesystem::directory_iterator entry(folder, failed), end; !failed && entry != end;
        entry.increment(failed)) {
-    struct stat file {};
+    struct stat file{};
     if (::lstat(entry->path().c_str(), &file) == 0) held += file.st_blocks * stat_block;
     if (++files > most_files || held > std::min(spare / 8, 256 * mib)) return true;
   }
@@ -143,7 +143,7 @@ bool RegionFile::create() {
 
 bool RegionFile::open(int flags) {
   descriptor_ = ::open(file_.c_str(), flags | O_WRONLY | O_APPEND | O_CLOEXEC, 0644);
-  struct stat file {};
+  struct stat file{};
   if (::fstat(descriptor_, &file) != 0) return false;
   identity_ = {file.st_dev, file.st_ino};
   if (::flock(descriptor_, LOCK_SH | LOCK_NB) == 0 && size_ == 0) append(locked_line);
@@ -151,7 +151,7 @@ bool RegionFile::open(int flags) {
 }
 
 bool RegionFile::owns_descriptor() const {
-  struct stat file {};
+  struct stat file{};
   return ::fstat(descriptor_, &file) == 0 && identity_ == std::pair(file.st_dev, file.st_ino);
 }
 
@@ -164,7 +164,7 @@ void RegionFile::close() {
 
 bool RegionFile::allocate(std::int64_t bytes) {
   const Space space = space_in(folder_);
-  struct stat file {};
+  struct stat file{};
   if (::fstat(descriptor_, &file) != 0) return false;
   if (file.st_nlink == 0 && ::access((folder_ / "restored").c_str(), F_OK) != 0) return false;
   if (bytes > std::min(space.spare, space.bound - file.st_blocks * stat_block)) return false;

@@ -179,7 +179,7 @@ TEST(LongSaving, FreesWhatWasReadAndForgetsFilesThatAreGone) {
   files.read(visit);
   EXPECT_EQ(files.bytes_read(file), 500'000);
   files.free_read();
-  struct stat status {};
+  struct stat status{};
   ASSERT_EQ(stat(file.c_str(), &status), 0);
   EXPECT_LE(status.st_blocks * 512, 65'536);
   std::ofstream(file, std::ios::app) << "rn\n";

@@ -15,7 +15,7 @@ namespace parajoule::saver {
 
 std::string new_lines(const std::filesystem::path& file, std::size_t& offset) {
   const base::Descriptor in(open(file.c_str(), O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC));
-  struct stat status {};
+  struct stat status{};
   if (in < 0 || fstat(in, &status) != 0 || !S_ISREG(status.st_mode)) return {};
   lseek(in, off_t(offset), SEEK_SET);
   std::string text = base::read_all(in);

@@ -96,10 +96,10 @@ DatabaseError reading_failed(const std::string& file, sqlite3* handle, int code)
 }
 
 bool is_temporary(const std::filesystem::path& file) {
-  struct stat own {};
+  struct stat own{};
   if (stat(file.parent_path().c_str(), &own) != 0) return false;
   return std::ranges::any_of(temporary_folders(), [&](const std::filesystem::path& folder) {
-    struct stat other {};
+    struct stat other{};
     return stat(folder.c_str(), &other) == 0 && other.st_dev == own.st_dev &&
            other.st_ino == own.st_ino;
   });

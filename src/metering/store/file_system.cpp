@@ -40,7 +40,7 @@ bool locks_work(const std::filesystem::path& folder) {
   const base::Descriptor file(mkstemp(name.data()));
   if (file < 0) return true;  // creating the record will say why
   unlink(name.c_str());
-  struct flock lock {};
+  struct flock lock{};
   lock.l_type = F_WRLCK;
   lock.l_whence = SEEK_SET;
   return fcntl(file, F_SETLK, &lock) == 0;
@@ -68,7 +68,7 @@ FileSystem file_system_of_type(long f_type) {
 }
 
 FileSystem file_system(const std::filesystem::path& folder) {
-  struct statfs found {};
+  struct statfs found{};
   if (statfs(folder.c_str(), &found) != 0)
     throw base::Error(base::Fault::environment, fmt::format("cannot look at folder '{}': {}",
                                                             folder.string(), strerror(errno)));

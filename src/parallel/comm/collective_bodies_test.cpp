@@ -187,7 +187,9 @@ void several_in_flight(Communicator& world) {
 void a_pending_dropped_is_waited_for(Communicator& world) {
   const Vector values = world.allocate(Element::float32, 5000);
   values.fill(1);
-  { Request dropped = world.start_all_reduce(values); }
+  {
+    Request dropped = world.start_all_reduce(values);
+  }
   EXPECT_EQ(values.as<float>()[4999], world.size());
   Request moved = world.start_all_reduce(values);
   moved = Request();

@@ -275,9 +275,7 @@ TEST(Usage, ThatCannotBeRightIsRefused) {
   EXPECT_THAT(told([&](auto& group) { group.receive(one, -2, 0); }), HasSubstr("not -2"));
   EXPECT_THAT(told([&](auto& group) { group.group(std::vector<int>{}); }),
               HasSubstr("groups that it belongs to"));
-  EXPECT_THAT(told([&](auto& group) {
-                group.group(std::vector<int>{0, 0});
-              }),
+  EXPECT_THAT(told([&](auto& group) { group.group(std::vector<int>{0, 0}); }),
               HasSubstr("named once"));
   EXPECT_THAT(told([&](auto& group) { group.reduce_scatter(one, {2}); }), HasSubstr("add up to"));
   EXPECT_THAT(told([&](auto& group) {

@@ -60,8 +60,7 @@ class Switchboard {
 
   /// Returns when `moving` has finished, or `enough` says so. Sleeps; reports and gives up as the
   /// options say. The caller does not hold the mutex.
-  void wait(
-      Moving& moving, const std::function<bool()>& enough = [] { return false; });
+  void wait(Moving& moving, const std::function<bool()>& enough = [] { return false; });
 
   /// Tells all ranks, here and on other nodes, that `failure.rank` is out. If another is known to
   /// be out already, that stands.

@@ -162,15 +162,15 @@ TEST(Dapple, EstimatesAtMostTheMakespan) {
 
 // D-6, with the paper's figures for the embedding and a layer of BERT-large.
 TEST(Dapple, PutsHalfOfBertOnEachOfTwoNodes) {
-  Problem bert{
-      .blocks = std::vector(25, Block{50'384'896, 12'976'128 / 6.0}),
-      .time =
-          [](std::size_t block, double samples) {
-            return block == 0 ? Passes() : Passes{8.07e-3 * samples / 6, 13.4e-3 * samples / 6};
-          },
-      .cluster = {16, 8, {25e9}, {25e9 / 8, 0, 8}},
-      .batch = 192,
-      .microbatches = 32};
+  Problem bert{.blocks = std::vector(25, Block{50'384'896, 12'976'128 / 6.0}),
+               .time =
+                   [](std::size_t block, double samples) {
+                     return block == 0 ? Passes()
+                                       : Passes{8.07e-3 * samples / 6, 13.4e-3 * samples / 6};
+                   },
+               .cluster = {16, 8, {25e9}, {25e9 / 8, 0, 8}},
+               .batch = 192,
+               .microbatches = 32};
   bert.blocks[0].parameter_bytes = 127'131'648;
   const Stages stages = dapple::plan(bert)->stages;
   ASSERT_EQ(stages.size(), 2U);

@@ -54,7 +54,7 @@ Costs::Costs(const Problem& problem)
   tied_ = all_reduce(problem.cluster.consecutive(0, problem.cluster.devices));
 }
 
-double Costs::sum(base::Range blocks, double Block::*bytes) const {
+double Costs::sum(base::Range blocks, double Block::* bytes) const {
   return before_[blocks.end].*bytes - before_[blocks.begin].*bytes;
 }
 

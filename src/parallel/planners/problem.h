@@ -119,7 +119,7 @@ class Costs {
   Grid grid(int pairs) const;
 
  private:
-  double sum(base::Range blocks, double Block::*bytes) const;
+  double sum(base::Range blocks, double Block::* bytes) const;
   double samples(int replicas) const { return problem_.batch / problem_.microbatches / replicas; }
 
   const Problem& problem_;

@@ -308,9 +308,7 @@ TEST(CollectiveCost, OfPartsIsThatOfARing) {
   const double even = 4 * (latency + count / 5 / bandwidth);
   EXPECT_NEAR(take([](auto& group, Vector x) { group.all_gather(x); }), even, 1e-15);
   EXPECT_NEAR(take([](auto& group, Vector x) { group.reduce_scatter(x); }), even, 1e-15);
-  EXPECT_NEAR(take([](auto& group, Vector x) {
-                group.all_gather(x, {count, 0, 0, 0, 0});
-              }),
+  EXPECT_NEAR(take([](auto& group, Vector x) { group.all_gather(x, {count, 0, 0, 0, 0}); }),
               4 * (latency + count / bandwidth), 1e-15);
   EXPECT_NEAR(take([](auto& group, Vector) { group.barrier(); }), 3 * latency, 1e-15);
 }

@@ -61,7 +61,7 @@ T converted(const base::Value& value, const std::vector<std::string_view>& words
 
 /// The type of the key is that of its member. `words` are those that it takes, if not all.
 template <class Member>
-Draft key(std::string_view name, Member E::*member, std::string_view fallback,
+Draft key(std::string_view name, Member E::* member, std::string_view fallback,
           std::string_view help, const std::vector<std::string_view>& words = {}) {
   using T = decltype(unwrapped(std::declval<Member>()));
   return {

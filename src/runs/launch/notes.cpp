@@ -156,7 +156,7 @@ void OwnNote::listen_for_crashes() {
   static std::array<char, 65536> stack;
   const stack_t other{.ss_sp = stack.data(), .ss_flags = 0, .ss_size = stack.size()};
   sigaltstack(&other, nullptr);
-  struct sigaction action {};
+  struct sigaction action{};
   action.sa_handler = note_crash;
   action.sa_flags = SA_ONSTACK | int(SA_RESETHAND);
   for (const int signal : crash_signals) sigaction(signal, &action, nullptr);

@@ -143,7 +143,9 @@ TEST_F(RunFolders, OneThatWasKilledIsToldWhatIsLeft) {
 
 TEST_F(RunFolders, ALockEndsWithItsHolder) {
   const RunFolder first = choose("seed = 1\n");
-  { const auto lock = RunLock::take(first.path); }
+  {
+    const auto lock = RunLock::take(first.path);
+  }
   EXPECT_TRUE(RunLock::take(first.path));
 }
 

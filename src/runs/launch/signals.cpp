@@ -11,7 +11,7 @@ namespace {
 
 /// By nohup, or by a shell in the background: held back, the signal would come all the same.
 bool ignored(int signal) {
-  struct sigaction action {};
+  struct sigaction action{};
   sigaction(signal, nullptr, &action);
   return action.sa_handler == SIG_IGN;
 }

@@ -59,7 +59,7 @@ void refuse_record_or_checkpoint(const path& file) {
 /// The open one of our streams that a file is, as /dev/stdout may be: it goes on where that stands.
 std::optional<int> stream_of(const struct stat& about) {
   for (const int stream : {STDOUT_FILENO, STDERR_FILENO}) {
-    struct stat own {};
+    struct stat own{};
     if (S_ISREG(about.st_mode) && fstat(stream, &own) == 0 && own.st_dev == about.st_dev &&
         own.st_ino == about.st_ino)
       return stream;
@@ -69,7 +69,7 @@ std::optional<int> stream_of(const struct stat& about) {
 
 /// A file that is mounted by itself, as containers have them, cannot be replaced.
 bool is_mounted(const path& file, const struct stat& about) {
-  struct stat folder {};
+  struct stat folder{};
   const path around = file.has_parent_path() ? file.parent_path() : path(".");
   return stat(around.c_str(), &folder) == 0 && folder.st_dev != about.st_dev;
 }
@@ -106,7 +106,7 @@ void OutputFile::open_in_place(int flags) {
 }
 
 void OutputFile::open_anew() {
-  struct stat about {};
+  struct stat about{};
   const bool there = stat(name_.c_str(), &about) == 0;
   if (!there && errno != ENOENT) throw not_written(name_, errno);
   if (there && !S_ISREG(about.st_mode)) return open_in_place(0);
@@ -169,7 +169,7 @@ void write_file(const path& file, std::string_view text) {
 void write_for_all(const path& file, std::string_view text) {
   OutputFile output(file);
   output.text() << text;
-  struct stat about {};
+  struct stat about{};
   if (!given_open(file) && fstat(output.file(), &about) == 0 && S_ISREG(about.st_mode))
     fchmod(output.file(), 0644);
   output.end();

@@ -193,9 +193,7 @@ TEST(FashionMnist, IsNormalisedByItsOwnMeanAndDeviation) {
 TEST(FashionMnist, SaysHowToGetWhatIsMissing) {
   const Kind& kind = data::kind("fashion_mnist");
   EXPECT_THAT(
-      refusal([&] {
-        kind.pictures(settings(kind, {{"folder", "/nowhere"}}), Split::training);
-      }),
+      refusal([&] { kind.pictures(settings(kind, {{"folder", "/nowhere"}}), Split::training); }),
       testing::AllOf(HasSubstr("/nowhere/train-images-idx3-ubyte"),
                      HasSubstr("dataset-fashion-mnist"), HasSubstr("fashion_mnist.folder")));
 }

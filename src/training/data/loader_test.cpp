@@ -103,9 +103,7 @@ Pass epoch_of(std::int64_t samples, std::int64_t batch) {
 /// One batch a list of samples.
 Pass pass_of(const std::vector<Numbers>& batches) {
   return {std::ssize(batches), std::ssize(std::ranges::max(batches, {}, std::ranges::size)),
-          [=](std::int64_t i) {
-            return Pass::Batch{i, batches[std::size_t(i)]};
-          }};
+          [=](std::int64_t i) { return Pass::Batch{i, batches[std::size_t(i)]}; }};
 }
 
 TEST(Loader, HandsOutWhatThePassSaysInItsOrder) {

@@ -93,14 +93,14 @@ TEST(ConvolutionChoice, FindsTheShapesOfARealPass) {
     std::size_t seen = 0;
     const auto modules = net.body().named_modules();
     for (const ConvolutionLayer& layer : layers)
-      modules[layer.name]->as<Convolution>()->watch([&seen, s = layer.shape](Layer&,
-                                                                             const at::Tensor& x,
-                                                                             const at::Tensor& y) {
-        EXPECT_EQ(x.sizes().vec(), (std::vector{s.batch, s.in, s.height, s.width}));
-        EXPECT_EQ(y.sizes().vec(), (std::vector{s.batch, s.out, s.out_height(), s.out_width()}));
-        EXPECT_EQ(x.requires_grad(), s.input_gradient);
-        ++seen;
-      });
+      modules[layer.name]->as<Convolution>()->watch(
+          [&seen, s = layer.shape](Layer&, const at::Tensor& x, const at::Tensor& y) {
+            EXPECT_EQ(x.sizes().vec(), (std::vector{s.batch, s.in, s.height, s.width}));
+            EXPECT_EQ(y.sizes().vec(),
+                      (std::vector{s.batch, s.out, s.out_height(), s.out_width()}));
+            EXPECT_EQ(x.requires_grad(), s.input_gradient);
+            ++seen;
+          });
     net.evaluate();
     net.forward(at::zeros({2, 3, 19, 33}));
     const std::map<std::string, std::size_t> counts{

@@ -35,7 +35,7 @@ class Items {
   }
 
   /// For item i of each part: the beginning of that part's `range`, plus i × `stride`.
-  at::Tensor positions(base::Range kernels::Part::*range, std::size_t stride) const {
+  at::Tensor positions(base::Range kernels::Part::* range, std::size_t stride) const {
     std::size_t count = 0;
     const at::Tensor offsets = for_each_part(parts_, numbers_, [&](const auto& part) {
       return (part.*range).begin - stride * std::exchange(count, count + part.first.size() / size_);

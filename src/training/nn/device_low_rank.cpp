@@ -73,7 +73,7 @@ at::Tensor gram_schmidt(const at::Tensor& basis, const at::Tensor& from) {
 }
 
 /// Factors go together as long as padding them to one length at most quadruples them.
-void orthonormalise_all(const LowRank& all, base::Range Part::*factor, Vector basis, Vector from) {
+void orthonormalise_all(const LowRank& all, base::Range Part::* factor, Vector basis, Vector from) {
   const auto length = [&](const Part& part) { return (part.*factor).size() / all.rank; };
   std::vector<Part> parts(all.parts.begin(), all.parts.end());
   std::ranges::stable_sort(parts, std::greater(), length);

@@ -308,9 +308,8 @@ void factorise(Side& side, const Sizes& heights, std::size_t rank) {
 
 TEST(DeviceKernels, MultiplyThinMatrices) {
   for (const std::size_t rank : {1U, 3U})
-    compare(wide_types, [&](Side& side) {
-      factorise(side, {37, 7, 37, 7, 37, 37, 900, 7, 13}, rank);
-    });
+    compare(wide_types,
+            [&](Side& side) { factorise(side, {37, 7, 37, 7, 37, 37, 900, 7, 13}, rank); });
 }
 
 TEST(DeviceKernels, OrthonormaliseOnlyIndependentRows) {

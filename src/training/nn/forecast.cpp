@@ -18,7 +18,7 @@ constexpr std::size_t common = 2;
 /// A metric of each variable.
 struct OfVariable {
   const char* name;
-  double Skill::*value;
+  double Skill::* value;
   bool has_unit;
 };
 constexpr std::array of_each = {OfVariable{"rmse_", &Skill::rmse, true},

@@ -182,7 +182,9 @@ TEST(Gradients, AFailureWithinThePassComesOutAsItIs) {
 TEST(Gradients, WithoutThemLibtorchAddsUpAgain) {
   Trained trained(toy::make("mlp", image, 7));
   initialise(trained.net, 2);
-  { const Gradients gradients(trained.net, trained.replica); }
+  {
+    const Gradients gradients(trained.net, trained.replica);
+  }
   std::fill(trained.memory.gradients.begin(), trained.memory.gradients.end(), 0.0);
   loss_of(trained.net).backward();
   const auto first = trained.memory.gradients;

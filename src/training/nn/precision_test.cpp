@@ -104,7 +104,9 @@ TEST(Precision, LowerPrecisionsGiveNearlyTheSameGradients) {
 }
 
 TEST(Precision, EndsWithItsScope) {
-  { const Lowered lowered(Precision::bfloat16); }
+  {
+    const Lowered lowered(Precision::bfloat16);
+  }
   const at::Tensor product = torch::ones({2, 2}).mm(torch::ones({2, 2}));
   EXPECT_EQ(product.scalar_type(), at::kFloat);
 }

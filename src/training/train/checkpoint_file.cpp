@@ -178,7 +178,7 @@ class File {
   }
 
   std::uint64_t size() const {
-    struct stat status {};
+    struct stat status{};
     require(::fstat(descriptor_, &status) == 0);
     return std::uint64_t(status.st_size);
   }

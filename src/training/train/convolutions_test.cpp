@@ -39,8 +39,7 @@ class ChosenConvolutions : public Train {
       Reporter quiet;
       Hardware hardware;
       if (world.rank() == ranks - 1) hardware.memory = limits;
-      const Outcome outcome = train::run(
-          made, world, quiet, [] { return true; }, hardware);
+      const Outcome outcome = train::run(made, world, quiet, [] { return true; }, hardware);
       if (world.rank() == 0) first = outcome;
     });
     EXPECT_TRUE(first.stopped);

@@ -41,7 +41,7 @@ void EnergySaving::start(comm::Communicator& group, const Place& place, const Wo
 bool EnergySaving::step(base::Seconds end, base::Seconds waited) {
   if (file_ < 0) return true;
   constexpr blkcnt_t most_blocks = (1 << 20) / 512;
-  struct stat status {};
+  struct stat status{};
   const bool saver_ended = fstat(file_, &status) == 0 && status.st_nlink == 0;
   if (!saver_ended && status.st_blocks < most_blocks &&
       base::write_all(file_, fmt::format("S {:.6f} 0 {:.6f}\n", end.count(), waited.count())))

@@ -30,7 +30,7 @@ std::unique_ptr<nn::Task> task_without_data(const PassTimer::Options& options,
 }
 
 std::vector<double> medians_by_block(const std::vector<PassTimes>& passes,
-                                     std::vector<double> PassTimes::*direction) {
+                                     std::vector<double> PassTimes::* direction) {
   std::vector<double> medians;
   for (std::size_t block = 0; block < passes.front().forward.size(); ++block) {
     std::vector<double> times;

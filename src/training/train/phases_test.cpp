@@ -33,7 +33,9 @@ TEST(Phases, KeepWhatTheyWereTold) {
   auto span = phases.enter(Phase::backward);
   span.end();
   span.end();  // a second time changes nothing
-  { auto again = phases.enter(Phase::forward); }
+  {
+    auto again = phases.enter(Phase::forward);
+  }
   const base::Seconds end = monotonic_now();
 
   const auto intervals = phases.take();

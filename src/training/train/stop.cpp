@@ -56,7 +56,7 @@ Stop::Stop() {
   first_signal = 0;
   interrupts = 0;
   announcement = "";
-  struct sigaction action {};
+  struct sigaction action{};
   // Reads and waits of libraries go on. nn::use_threads says why the handler needs its own stack.
   action.sa_flags = SA_RESTART | SA_ONSTACK;
   sigemptyset(&action.sa_mask);

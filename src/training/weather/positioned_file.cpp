@@ -24,7 +24,7 @@ base::Error cannot(std::string_view be, const std::filesystem::path& path, int n
 }
 
 struct stat status_of(const PositionedFile& file, int number) {
-  struct stat status {};
+  struct stat status{};
   if (fstat(number, &status) != 0) throw cannot("read", file.path(), errno);
   return status;
 }
@@ -44,7 +44,7 @@ int opened(const std::filesystem::path& path, PositionedFile::For purpose) {
 
 PositionedFile::PositionedFile(std::filesystem::path path, For purpose)
     : path_(std::move(path)), number_(opened(path_, purpose)) {
-  struct stat status {};
+  struct stat status{};
   if (fstat(number_, &status) == 0 && S_ISREG(status.st_mode)) return;
   throw base::Error(base::Fault::input, fmt::format("{}: is not a regular file", path_.string()));
 }

@@ -78,8 +78,7 @@ constexpr std::string_view of_dates = "day as %Y%m%d";
 std::optional<sys_seconds> time_in(std::string_view text) {
   text = base::trimmed(text);
   std::string with_hyphens(text);
-  std::ranges::replace_if(
-      with_hyphens, [](char sign) { return sign == '/' || sign == ' '; }, '-');
+  std::ranges::replace_if(with_hyphens, [](char sign) { return sign == '/' || sign == ' '; }, '-');
   std::string_view rest = with_hyphens;
   auto time = base::take_time(rest, {"%Y-%m-%d"});
   const bool has_day = time.has_value();

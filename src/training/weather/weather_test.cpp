@@ -157,9 +157,7 @@ TEST_F(WeatherFiles, AVariableOfSeveralValuesAPlaceIsLeftOutAloud) {
   EXPECT_EQ(weather.found[0].variable.name, "u");
   EXPECT_THAT(weather.remarks, testing::Contains(HasSubstr("a.nc is left out: it has 2 values of "
                                                            "'member' at each place")));
-  EXPECT_THAT(refusal([&] {
-                check({{"variables", "t"}});
-              }),
+  EXPECT_THAT(refusal([&] { check({{"variables", "t"}}); }),
               HasSubstr("choose one: ncks -d member"));
 }
 

@@ -26,8 +26,9 @@ double overhead(const Step& step) {
 /// No timed run had bitsandbytes' quantised weights, or mixers other than softmax attention.
 bool has_unchecked_kernels(const Question& question) {
   return question.training.weight_bits < 16 ||
-         std::ranges::any_of(question.model.mixers,
-                             [](const Mixer& mixer) { return mixer.kind != Mixer::Kind::softmax; });
+         std::ranges::any_of(
+             question.model.mixers,
+             [](const Mixer& mixer) { return mixer.kind != Mixer::Kind::softmax; });
 }
 
 /// The share of its time that one step spends on other things than another.

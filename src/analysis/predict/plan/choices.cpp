@@ -34,7 +34,7 @@ std::vector<std::optional<double>> usual_caps(const Pilots& pilots) {
   return caps;
 }
 
-bool within(const Limits& limits, const Choice& choice, double Value::*bound) {
+bool within(const Limits& limits, const Choice& choice, double Value::* bound) {
   return share_of_limits(limits, choice, bound) <= 1;
 }
 
@@ -147,7 +147,7 @@ std::int64_t Interims::count(std::int64_t steps, std::int64_t global_batch) cons
   return due - due / std::max<std::int64_t>(1, of_epoch / std::gcd(of_epoch, every_steps));
 }
 
-double share_of_limits(const Limits& limits, const Choice& choice, double Value::*bound) {
+double share_of_limits(const Limits& limits, const Choice& choice, double Value::* bound) {
   const double seconds = choice.seconds.*bound;
   return std::max(
       {limits.deadline ? seconds / limits.deadline->count() : 0,
@@ -167,7 +167,7 @@ std::variant<Choice, Unknown> run(const Method& method, const Setup& setup, doub
   const auto interims = double(beside.interims.count(choice.steps, choice.global_batch()));
   // What makes the steps vary also affects the start and the evaluations.
   const double varying = std::exp(pilots.variation);
-  const auto rest = [&](Value Cost::*of) {
+  const auto rest = [&](Value Cost::* of) {
     const Value evaluations = (beside.evaluation.*of).plus((beside.interim.*of).times(interims));
     const Value sum = (beside.once.*of).plus(evaluations.times(1. / setup.nodes));
     return sum.covering(sum.value / varying, sum.value * varying);

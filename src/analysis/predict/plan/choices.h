@@ -103,7 +103,7 @@ struct Explored {
 };
 
 /// The largest share of a limit that a run takes, by this end of its intervals; 1 is the limit.
-double share_of_limits(const Limits& limits, const Choice& choice, double Value::*bound);
+double share_of_limits(const Limits& limits, const Choice& choice, double Value::* bound);
 
 /// The whole run `setup` of a method, or why it cannot be told.
 std::variant<Choice, Unknown> run(const Method& method, const Setup& setup, double samples);

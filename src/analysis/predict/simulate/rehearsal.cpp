@@ -375,7 +375,7 @@ namespace {
 /// Every number of `one` counts by the stage's share; steps of the recorded ranks are means too,
 /// for all stages have equally many.
 void add(Outcome& sum, const Outcome& one, double share) {
-  const auto mean = [&](auto Outcome::*number) { sum.*number += share * one.*number; };
+  const auto mean = [&](auto Outcome::* number) { sum.*number += share * one.*number; };
   for (auto time : {&Outcome::span, &Outcome::steps_end, &Outcome::per_step, &Outcome::exposed,
                     &Outcome::starved, &Outcome::out_of_work})
     mean(time);

@@ -42,7 +42,7 @@ class Blocks final : public methods::Blocks {
  private:
   void gather_frozen(int block, int next);
   base::Vector input_of(std::size_t block, std::size_t samples);
-  base::Seconds time_of(int block, methods::Microbatch part, base::Seconds BatchTime::*pass) const;
+  base::Seconds time_of(int block, methods::Microbatch part, base::Seconds BatchTime::* pass) const;
 
   const Worker& worker_;
   const methods::Held& held_;
@@ -114,7 +114,7 @@ base::Vector Blocks::targets() {
 }
 
 base::Seconds Blocks::time_of(int block, methods::Microbatch part,
-                              base::Seconds BatchTime::*pass) const {
+                              base::Seconds BatchTime::* pass) const {
   const LayerTime& whole = times_[std::size_t(block)];
   const double rows =
       whole.range.size() == 0 ? 1 : double(bound_[std::size_t(block)]) / double(whole.range.size());

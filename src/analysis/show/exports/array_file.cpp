@@ -58,7 +58,7 @@ ArrayFile::ArrayFile(const std::filesystem::path& file, const LayOut& lay_out)
     draft = folder / ".parajoule-export-XXXXXX";
     draft_ = base::Descriptor(mkostemp(draft.data(), O_CLOEXEC));
   };
-  struct stat about {};
+  struct stat about{};
   if (!terminal::given_open(file) && fstat(output_.file(), &about) == 0 && S_ISREG(about.st_mode))
     open_in(file.parent_path());
   if (draft_ < 0) {

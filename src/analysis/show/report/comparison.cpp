@@ -78,7 +78,7 @@ Pair pair_of(const Point& a, const Point& b, Number number) {
 }
 
 /// Whether both sides call it by one name each, which may be another.
-bool one_name(const Sides& sides, std::string Point::*name) {
+bool one_name(const Sides& sides, std::string Point::* name) {
   return std::ranges::all_of(sides, [&](const auto& side) {
     return std::ranges::all_of(side, [&](const Point* p) { return p->*name == side[0]->*name; });
   });

@@ -93,7 +93,7 @@ std::vector<RankedMethod> methods_among(const SimulatedRuns& runs) {
   return methods;
 }
 
-double lowest_of(const SimulatedRun& run, double Evaluation::*metric) {
+double lowest_of(const SimulatedRun& run, double Evaluation::* metric) {
   double lowest = INFINITY;
   for (const Evaluation& evaluation : run.curve) lowest = std::fmin(lowest, evaluation.*metric);
   return lowest;
@@ -177,7 +177,7 @@ void put_best_first(ClusterRanking& cluster) {
 
 }  // namespace
 
-std::optional<Sample> RateRuns::to_target(double Evaluation::*number) const {
+std::optional<Sample> RateRuns::to_target(double Evaluation::* number) const {
   std::vector<double> values;
   for (const Evaluation& evaluation : reached) values.push_back(evaluation.*number);
   return sample_of(values);

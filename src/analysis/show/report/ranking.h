@@ -18,7 +18,7 @@ struct RateRuns {
   int diverged = 0, failed = 0;          ///< These count as missing the target.
 
   bool always_reached() const { return reached.size() == runs.size(); }
-  std::optional<Sample> to_target(double Evaluation::*number) const;
+  std::optional<Sample> to_target(double Evaluation::* number) const;
 };
 
 struct RankedMethod {
@@ -39,7 +39,7 @@ struct ClusterRanking {
   Target target = {};  ///< It is not set if no run has finished.
   std::string target_origin = {}, error_name = {};
 
-  double Evaluation::*metric() const {
+  double Evaluation::* metric() const {
     return target.error ? &Evaluation::error : &Evaluation::loss;
   }
 };

@@ -48,7 +48,7 @@ PointNumber efficiency_in(const std::vector<Point>& points) {
 std::vector<Shown> numbers_of(const Request& request) {
   const Unit &energy = request.units.energy, &power = request.units.power,
              &time = request.units.time;
-  const auto plain = [](std::optional<double> Point::*value, double factor, double half_unit) {
+  const auto plain = [](std::optional<double> Point::* value, double factor, double half_unit) {
     return [value, factor, half_unit](const Point& point) -> std::optional<Derived> {
       if (!(point.*value)) return {};
       return Derived{*(point.*value) * factor, half_unit};
@@ -124,7 +124,7 @@ void explain_series(const Request& request, const std::vector<Series>& all, Tabl
 /// What tells a configuration from the others of its series, after a comma.
 std::string name_within(const Series& series, const Point& point) {
   if (series.points.size() == 1) return "";
-  const auto differs = [&](std::optional<double> Point::*number) {
+  const auto differs = [&](std::optional<double> Point::* number) {
     return point.*number && std::ranges::any_of(series.points, [&](const Point& other) {
              return other.devices == point.devices && other.local_batch == point.local_batch &&
                     other.*number != point.*number;
@@ -284,7 +284,7 @@ std::vector<NamedPoint> named_points(const Request& request) {
 }
 
 std::map<std::string, std::string> names_by_run(const Request& request,
-                                                std::string NamedPoint::*name) {
+                                                std::string NamedPoint::* name) {
   std::map<std::string, std::string> found;
   for (const NamedPoint& named : named_points(request))
     for (const std::string& id : named.point.ids) found[id] = named.*name;

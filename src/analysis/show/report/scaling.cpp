@@ -59,7 +59,7 @@ Table table_of(const Series& series, std::size_t number, const Unit& energy) {
 
 /// Whether a number differs within a series, so that a figure against it shows something.
 template <class Number>
-bool any_scales(const std::vector<Series>& all, Number Point::*number) {
+bool any_scales(const std::vector<Series>& all, Number Point::* number) {
   return std::ranges::any_of(all, [&](const Series& series) {
     return std::ranges::any_of(series.points, [&](const Point& point) {
       return point.*number != series.points.front().*number;

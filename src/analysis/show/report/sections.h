@@ -81,7 +81,7 @@ struct NamedPoint {
 std::vector<NamedPoint> named_points(const Request& request);
 /// One of these names for each run, by its id.
 std::map<std::string, std::string> names_by_run(const Request& request,
-                                                std::string NamedPoint::*name = &NamedPoint::name);
+                                                std::string NamedPoint::* name = &NamedPoint::name);
 /// A run that is not among them keeps its own name and id.
 std::string name_in(const std::map<std::string, std::string>& names, const RunName& run);
 

@@ -34,8 +34,7 @@ bool names_time_or_energy(std::string axis) {
   constexpr std::string_view words[] = {
       "time",    "energy", "power", "speed-up", "efficiency", "s", "ms", "second", "min",
       "minutes", "h",      "hour",  "hours",    "J",          "W", "kW", "Wh",     "kWh"};
-  std::ranges::replace_if(
-      axis, [](char letter) { return letter == ',' || letter == '/'; }, ' ');
+  std::ranges::replace_if(axis, [](char letter) { return letter == ',' || letter == '/'; }, ' ');
   std::istringstream stream(axis);
   for (std::string word; stream >> word;)
     if (std::ranges::count(words, word) > 0) return true;

@@ -48,7 +48,7 @@ SimulatedRun simulated_run(const run::Run& run, SimulatedRun::Settings settings)
 }
 
 std::string basis_text(const std::vector<SimulatedRun>& runs) {
-  const auto all = [&](std::string run::Simulation::*name) {
+  const auto all = [&](std::string run::Simulation::* name) {
     std::set<std::string> names;
     for (const SimulatedRun& run : runs) names.insert(run.simulation.*name);
     names.erase("");

@@ -41,7 +41,7 @@ bool reaches(const Evaluation& evaluation, const Target& target) {
          store::meets_target(evaluation.loss, target.loss);
 }
 
-std::optional<Sample> Attempts::sample(double Evaluation::*number) const {
+std::optional<Sample> Attempts::sample(double Evaluation::* number) const {
   if (number == &Evaluation::energy_kwh && !point.energy_kwh) return {};
   std::vector<double> values;
   for (const Evaluation& evaluation : reached) {

@@ -20,7 +20,7 @@ struct Attempts {
 
   bool always() const { return std::ssize(reached) == point.repeats; }
   /// Over the runs that reached the target; none if there are none, or if they lack the number.
-  std::optional<Sample> sample(double Evaluation::*number) const;
+  std::optional<Sample> sample(double Evaluation::* number) const;
 };
 
 struct CostToTarget {
@@ -44,7 +44,7 @@ std::vector<std::string> target_answer(const CostToTarget& cost, const Request& 
 struct CurveAxis {
   std::string name;
   std::string unit;
-  double Evaluation::*number;
+  double Evaluation::* number;
   double factor;
 };
 
@@ -52,7 +52,8 @@ struct CurveAxis {
 std::vector<CurveAxis> curve_axes(const Units& units);
 
 /// A run's evaluations as a line without a name.
-Curve learning_curve(const std::vector<Evaluation>& run, const CurveAxis& x, double Evaluation::*y);
+Curve learning_curve(const std::vector<Evaluation>& run, const CurveAxis& x,
+                     double Evaluation::* y);
 
 /// The table, and the error or loss against time and against energy.
 void add_target(const CostToTarget& cost, const Request& request, Section& section);

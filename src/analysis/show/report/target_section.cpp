@@ -18,7 +18,7 @@ namespace {
 
 using Ranking = std::vector<const Attempts*>;
 
-Ranking ranked_by(Ranking all, double Evaluation::*number) {
+Ranking ranked_by(Ranking all, double Evaluation::* number) {
   std::ranges::stable_sort(all, {}, [&](const Attempts* one) { return one->sample(number)->mean; });
   return all;
 }
@@ -43,7 +43,7 @@ std::string how_often(const Attempts& attempts) {
 
 /// The configuration as if its runs had ended at the target.
 Series up_to_target(const Attempts& attempts) {
-  const auto mean = [&](double Evaluation::*number) -> std::optional<Measured> {
+  const auto mean = [&](double Evaluation::* number) -> std::optional<Measured> {
     const auto sample = attempts.sample(number);
     if (!sample) return {};
     return Measured{.mean = sample->mean, .deviation = sample->deviation};
@@ -261,7 +261,7 @@ std::vector<CurveAxis> curve_axes(const Units& units) {
 }
 
 Curve learning_curve(const std::vector<Evaluation>& run, const CurveAxis& x,
-                     double Evaluation::*y) {
+                     double Evaluation::* y) {
   constexpr std::size_t most_marks = 200, most_dots = 20;
   Curve curve{
       .name = {}, .marks = {}, .line = true, .solid = true, .dots = run.size() <= most_dots};

@@ -16,7 +16,7 @@ namespace parajoule::report {
 namespace {
 
 struct TraceList {
-  std::vector<store::TraceItem> store::TraceFacts::*items;
+  std::vector<store::TraceItem> store::TraceFacts::* items;
   std::string_view id, title, heading;
   run::Activity colour;
 };

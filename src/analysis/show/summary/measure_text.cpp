@@ -99,7 +99,7 @@ std::vector<std::string> partial(const run::Run& run) {
   std::vector<std::string> devices;
   const auto add = [&](const auto& total) {
     if (!total) return;
-    for (std::size_t place = 0; std::string & text : total->partial())
+    for (std::size_t place = 0; std::string& text : total->partial())
       if (total->partial_devices()[place++].name != run.missing_nodes)
         devices.push_back(std::move(text));
   };

@@ -43,7 +43,7 @@ Row row_of(const run::RunSum& run) {
 
 struct ListColumn {
   terminal::Table::Column column;
-  std::string Row::*cell;
+  std::string Row::* cell;
   bool is_wide = false;  ///< A narrow terminal lacks it.
 };
 

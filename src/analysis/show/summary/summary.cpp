@@ -41,7 +41,7 @@ Line line(std::string name, Number number) {
           }};
 }
 
-Number of_figures(double energy::Figures::*number) {
+Number of_figures(double energy::Figures::* number) {
   return [number](const run::Period& period) {
     return period.figures ? std::optional(*period.figures.*number) : std::nullopt;
   };

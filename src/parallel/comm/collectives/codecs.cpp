@@ -60,7 +60,7 @@ class Truncate16 final : public Codec {
     if (only_costs(values)) return;
     by_type(values, [&]<class T>(T) {
       const std::uint16_t* const in = static_cast<const std::uint16_t*>(wire.data());
-      for (std::size_t i = 0; T & value : values.as<T>())
+      for (std::size_t i = 0; T& value : values.as<T>())
         value = act(value, T(base::from_bfloat16(in[i++])));
     });
   }
@@ -104,7 +104,7 @@ class Scale8 final : public Codec {
     std::memcpy(&s, wire.data(), head);
     const std::int8_t* const in = static_cast<const std::int8_t*>(wire.data()) + head;
     by_type(values, [&]<class T>(T) {
-      for (std::size_t i = 0; T & value : values.as<T>())
+      for (std::size_t i = 0; T& value : values.as<T>())
         value = act(value, T(float(in[i++]) * s));  // 0 times what is not finite is no number
     });
   }

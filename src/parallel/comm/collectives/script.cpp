@@ -93,9 +93,7 @@ void Script::write_broadcast() {
   const int source = scene_.topology.responsible(root_node, block_);
   steps_ = {[this, source] { receive(source, Way::to_owner, values(scene_.own)); },
             [this] { copy_here(scene_.own); },
-            [this, root_node] {
-              send_to_nodes({node(), root_node});
-            }};
+            [this, root_node] { send_to_nodes({node(), root_node}); }};
 }
 
 void Script::write_gather() {
