@@ -1,9 +1,15 @@
-cmake_minimum_required(VERSION 3.20)
+cmake_minimum_required(VERSION 4.4)
 project(parajoule VERSION 0.6.0 LANGUAGES NONE)
 if(NOT CMAKE_SYSTEM_NAME STREQUAL Linux)
   message(FATAL_ERROR "Parajoule runs on Linux only, not on ${CMAKE_SYSTEM_NAME}; use a Linux machine, a container or WSL")
 endif()
 enable_language(C CXX)
+if(NOT (CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 16) AND
+   NOT (CMAKE_CXX_COMPILER_ID STREQUAL Clang AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 22))
+  message(FATAL_ERROR "Parajoule needs g++ 16 or later, or clang 22 with its library, but ${CMAKE_CXX_COMPILER} is "
+    "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}. Set CC and CXX to a newer GCC, such as conda-forge's "
+    "package gxx, and remove the build folder if there is one.")
+endif()
 
 option(PARAJOULE_PROGRAM "build the program parajoule; OFF: only the libraries for other programs" ON)
 option(PARAJOULE_TRAIN "build parajoule-train, which needs libtorch" ON)
@@ -17,9 +23,13 @@ if(PARAJOULE_TRAIN OR PARAJOULE_TESTS OR PARAJOULE_BENCH OR PARAJOULE_FUZZ)
   set(PARAJOULE_DATA ON)
 endif()
 
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_C_STANDARD 23)
+set(CMAKE_C_STANDARD_REQUIRED ON)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+# No source is a module. Scanning for them would preprocess each twice, and keep it out of the unity build.
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 if(NOT CMAKE_BUILD_TYPE)

@@ -1,5 +1,10 @@
 # The toolchain file of the presets that build with clang.
-execute_process(COMMAND ${CMAKE_CURRENT_LIST_DIR}/../.ci/llvm clang
-  OUTPUT_VARIABLE CMAKE_C_COMPILER OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
-execute_process(COMMAND ${CMAKE_CURRENT_LIST_DIR}/../.ci/llvm clang++
-  OUTPUT_VARIABLE CMAKE_CXX_COMPILER OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
+function(ask_llvm variable question)
+  execute_process(COMMAND ${CMAKE_CURRENT_FUNCTION_LIST_DIR}/../.ci/llvm ${question}
+    OUTPUT_VARIABLE ${variable} OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
+  return(PROPAGATE ${variable})
+endfunction()
+
+ask_llvm(CMAKE_C_COMPILER clang)
+ask_llvm(CMAKE_CXX_COMPILER clang++)
+ask_llvm(CMAKE_CXX_FLAGS_INIT --library)

@@ -25,14 +25,9 @@ if(DEFINED SKBUILD)
 else()
   target_compile_options(ours INTERFACE -Wall -Wextra -Werror)
 endif()
-target_compile_options(ours INTERFACE -ffp-contract=off
-  -fno-math-errno -fno-trapping-math
-  # g++ 12 sees an overflow in fmt 9's headers at -O3 that is not there.
-  $<$<CXX_COMPILER_ID:GNU>:-Wno-stringop-overflow>
-  # And an overlap in its own string concatenation (GCC bug 105651).
-  $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)
+target_compile_options(ours INTERFACE -ffp-contract=off -fno-math-errno -fno-trapping-math)
 if(PARAJOULE_CONDA OR
-   NOT "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^(GNU 12|Clang 16)\\.")
+   NOT "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^(GNU 16|Clang 22)\\.")
   # A new warning from another compiler or from newer libraries must not stop an installation.
   target_compile_options(ours INTERFACE -Wno-error)
 endif()
@@ -62,16 +57,12 @@ else()
 endif()
 
 # Hot loops are compiled for several instruction sets and chosen at start. The resolver runs before
-# a sanitizer is ready, so sanitized builds have one version. So have those of clang: of a function
-# whose declaration stands in a header, clang 16 makes one version, for the first set of the list,
-# which crashes on processors without it. Every aarch64 has NEON, which is as wide as Grace's SVE.
+# a sanitizer is ready, so sanitized builds have one version. Every aarch64 has NEON, which is as
+# wide as Grace's SVE.
 if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
   set(PARAJOULE_CLONES "")
   # As on x86-64, so that bytes compare, sort and hash alike on both.
   target_compile_options(ours INTERFACE -fsigned-char $<$<CXX_COMPILER_ID:GNU>:-Wno-psabi>)
-elseif(CMAKE_CXX_COMPILER_ID MATCHES Clang)
-  set(PARAJOULE_CLONES "")
-  message(STATUS "clang: hot loops for the plain instruction set only; g++ makes faster ones")
 else()
   set(PARAJOULE_CLONES "__attribute__((target_clones(\"avx512f\",\"avx2\",\"default\")))")
 endif()
@@ -88,13 +79,10 @@ if(PARAJOULE_SANITIZE)
     target_compile_options(ours INTERFACE -fno-sanitize=null,object-size,vptr
       $<$<CXX_COMPILER_ID:Clang>:-fsanitize-ignorelist=${PROJECT_SOURCE_DIR}/cmake/unchecked_by_ubsan.txt>)
   endif()
-  # With a sanitizer's checks in between, g++ 12 no longer sees that the library's own code (regex,
+  # With a sanitizer's checks in between, g++ no longer sees that the library's own code (regex,
   # function) sets what it reads. The builds without one still look for what is not set.
   if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
     target_compile_options(ours INTERFACE -Wno-maybe-uninitialized)
-  endif()
-  if("thread" IN_LIST sanitizers)  # clang 16 has no __SANITIZE_THREAD__
-    target_compile_definitions(ours INTERFACE THREAD_SANITIZER)
   endif()
   target_compile_definitions(ours INTERFACE PARAJOULE_VECTORISED=)
 else()

@@ -1,6 +1,6 @@
 # cmake -DSHARE=FOLDER -P example_data.cmake: puts the data of the examples and tests into FOLDER, at
 # the paths that they have below Debian's /usr/share.
-cmake_minimum_required(VERSION 3.20)
+cmake_minimum_required(VERSION 4.4)
 include(${CMAKE_CURRENT_LIST_DIR}/debian_data.cmake)
 
 debian_data(datasets/fashion-mnist

@@ -142,9 +142,6 @@ function(part_headers target torch)
     endforeach()
     # Assertions name their file. By its full path, the compiler cache would miss in other clones.
     target_compile_options(${target} PRIVATE -fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=)
-    # In a precompiled header g++ 12 no longer knows its own headers from ours, and sees in its
-    # string concatenation what is not there (GCC bug 105651).
-    target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-array-bounds>)
   else()
     usual_headers(${target})
   endif()
@@ -170,7 +167,7 @@ function(usual_headers target)
   endif()
   precompiled(${target} ${header} "" ${usual_includes})
   foreach(user ${header} ${target})
-    target_compile_options(${user} PRIVATE ${optimisation} $<$<CXX_COMPILER_ID:GNU>:-Wno-array-bounds>)
+    target_compile_options(${user} PRIVATE ${optimisation})
   endforeach()
 endfunction()
 

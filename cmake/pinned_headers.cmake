@@ -1,6 +1,6 @@
 # cmake -DPREFIX=FOLDER -P pinned_headers.cmake: puts the pinned CLI11, fmt, JSON parsers and toml++ into
 # FOLDER/include, where apt's are too old. FOLDER is a virtual environment with py-rattler and PyYAML.
-cmake_minimum_required(VERSION 3.20)
+cmake_minimum_required(VERSION 4.4)
 
 set(PROJECT_BINARY_DIR ${PREFIX})
 set(Python_EXECUTABLE ${PREFIX}/bin/python3)

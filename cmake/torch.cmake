@@ -37,6 +37,6 @@ target_include_directories(torch_libraries SYSTEM INTERFACE ${TORCH_INCLUDE} ${T
 target_link_libraries(torch_libraries INTERFACE ${TORCH_CPU} ${TORCH_C10})
 get_filename_component(torch_folder ${TORCH_CPU} DIRECTORY)
 target_link_options(torch_libraries INTERFACE -Wl,-rpath,${torch_folder})
-# clang rejects libtorch 1.13's headers in C++20 unless this one comes first.
+# clang rejects libtorch 1.13's headers unless this one comes first.
 target_compile_options(torch_libraries INTERFACE
   $<$<CXX_COMPILER_ID:Clang>:SHELL:-include ATen/core/ivalue.h>)

@@ -1,10 +1,6 @@
 # The build of `pip install`, which pyproject.toml starts. In the wheel, the libraries lie where
 # python/parajoule looks for them, the program and its data as after `cmake --install`.
 
-if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 11)
-  message(FATAL_ERROR "g++ ${CMAKE_CXX_COMPILER_VERSION} is too old for C++20; set CXX to g++ 11 or later")
-endif()
-
 # A login node has many cores, and little memory for each user. A compiler takes up to 1.5 GB.
 execute_process(COMMAND env -u OMP_NUM_THREADS -u OMP_THREAD_LIMIT nproc
   OUTPUT_VARIABLE jobs OUTPUT_STRIP_TRAILING_WHITESPACE)

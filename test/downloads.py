@@ -214,7 +214,7 @@ class DebianData(Case):
         listing = f"{hashlib.sha256(b'usual').hexdigest()}  text\n".encode()
         calls = "".join(f"debian_data({name} w/{name}_1_all.deb {sha256} text "
                         f"{hashlib.sha256(listing).hexdigest()})\n" for name, sha256 in pins.items())
-        self.write("data.cmake", "cmake_minimum_required(VERSION 3.20)\n"
+        self.write("data.cmake", "cmake_minimum_required(VERSION 4.4)\n"
                    f"include({ROOT}/cmake/debian_data.cmake)\n{calls}finish_debian_data()\n")
         return self.output([shutil.which("cmake"), "-DSHARE=share", "-P", "data.cmake"], status,
                            APT_CONFIG=str(self.home / "apt.conf"), **variables)

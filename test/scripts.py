@@ -10,9 +10,9 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[1]
 REQUIREMENTS = """# a comment
 libjpeg-dev
-cmake (>= 3.24) | pypi: cmake>=3.24
+cmake (>= 4.4) | PATH | pypi: cmake>=4.4
 libtorch-dev (>= 1.13) | pypi: torch>=2.7
-clang (>= 1:16) | clang-16 | none
+clang (>= 1:22) | clang-22 | none
 """
 # The files `installed` and `offered` have a package and its version on each line.
 PROGRAMS = {
@@ -29,8 +29,8 @@ PROGRAMS = {
 }
 TOOLS = "awk bash cp cut dirname env grep mkdir realpath sed sort tail tee uname xargs"
 COMMON = "libjpeg-dev 8c\npython3-venv 3.10\n"
-RECENT = COMMON + "cmake 3.31\nlibtorch-dev 2.6\nclang 1:19\nclang-16 1:16\n"
-OUTDATED = COMMON + "cmake 3.22\nlibtorch-dev 1.8\nclang 1:14\nclang-16 (none)\n"
+RECENT = COMMON + "cmake 4.4\nlibtorch-dev 2.6\nclang 1:23\nclang-22 1:22\n"
+OUTDATED = COMMON + "cmake 3.22\nlibtorch-dev 1.8\nclang 1:14\nclang-22 (none)\n"
 
 
 class Install(unittest.TestCase):
@@ -67,17 +67,17 @@ class Install(unittest.TestCase):
 
     def test_what_is_too_old_comes_from_pypi_once(self):
         (self.folder / "installed").write_text("cmake 3.22\n")
-        self.assertEqual(self.install(OUTDATED), "libjpeg-dev python3-venv cmake>=3.24 torch>=2.7")
-        self.assertIn("no clang (>= 1:16); going on without it", self.said)
+        self.assertEqual(self.install(OUTDATED), "libjpeg-dev python3-venv cmake>=4.4 torch>=2.7")
+        self.assertIn("no clang (>= 1:22); going on without it", self.said)
         self.assertEqual((self.install(OUTDATED), self.said), ("", ""))
 
     def test_a_failed_download_is_tried_again(self):
         self.install(OUTDATED, status=3, PIP_STATUS="1")
-        self.assertEqual(self.install(OUTDATED), "cmake>=3.24 torch>=2.7")
+        self.assertEqual(self.install(OUTDATED), "cmake>=4.4 torch>=2.7")
 
     def test_own_pytorch_and_a_later_alternative(self):
-        self.assertEqual(self.install(RECENT.replace("1:19", "1:14"), PARAJOULE_TORCH="/own"),
-                         "libjpeg-dev cmake clang-16")
+        self.assertEqual(self.install(RECENT.replace("1:23", "1:14"), PARAJOULE_TORCH="/own"),
+                         "libjpeg-dev cmake clang-22")
 
     def test_an_unavailable_package_is_named_before_anything_is_installed(self):
         self.assertEqual(self.install(RECENT.replace("libjpeg", "libpng"), status=3), "")
@@ -87,7 +87,20 @@ class Install(unittest.TestCase):
         self.assertEqual(self.install(OUTDATED, status=3, USER_ID="1000"), "")
         self.assertIn("--no-install-recommends libjpeg-dev python3-venv\n", self.said)
         (self.folder / "installed").write_text(COMMON)
-        self.assertEqual(self.install(OUTDATED, USER_ID="1000"), "cmake>=3.24 torch>=2.7")
+        self.assertEqual(self.install(OUTDATED, USER_ID="1000"), "cmake>=4.4 torch>=2.7")
+
+    def test_a_program_on_path_serves_if_it_is_new_enough(self):
+        (self.folder / ".ci/packages").write_text("g++ (>= 4:16) | PATH\n")
+        self.add_program("bin/g++", "echo 'g++ (GCC) 16.1.1 20260501 (Red Hat 16.1.1-1)'")
+        self.assertEqual((self.install("g++ 4:12.2\n"), self.said), ("", ""))
+        self.add_program("bin/g++", "echo 'g++ (Debian 12.2.0-14) 12.2.0'")
+        for user in ("0", "1000"):
+            self.assertEqual(self.install("g++ 4:12.2\n", status=3, USER_ID=user), "")
+            self.assertIn("put g++ 16 or later on PATH, or put micromamba", self.said)
+        self.add_program("bin/micromamba", "")
+        self.add_program(".ci/conda", 'echo "${1##*/}" >>asked')
+        self.assertEqual(self.install("g++ 4:12.2\n"), "micromamba")
+        self.assertEqual(self.install("g++ 4:16.1\n"), "g++")
 
     def test_without_root_conda_installs_everything(self):
         self.add_program("bin/micromamba", "")

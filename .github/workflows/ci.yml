@@ -23,11 +23,15 @@ jobs:
       image: ${{ matrix.image }}
       options: --init --privileged --shm-size=4g  # the tests make namespaces and share memory
     steps:
-      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
+      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git libc6-dev
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0  # ./check compares with the commit in .ci/checked
       - run: git config --global safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: .ci/gcc /
       - run: ./quickstart
       - run: ./check
       - if: github.event_name == 'push' && matrix.image == 'debian:12'
@@ -51,14 +55,14 @@ jobs:
       image: debian:12  # only its formatter and linters count
       options: --init --privileged --shm-size=4g
     steps:
-      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git python3-venv
+      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git libc6-dev python3-venv
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0
       - run: git config --global safe.directory "$GITHUB_WORKSPACE"
-      - if: matrix.check == 'long pytorch'
-        uses: mamba-org/setup-micromamba@v2  # for the oldest Python
+      - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - run: .ci/gcc /
       - run: ./quickstart build
       - run: ./check ${{ matrix.check }}

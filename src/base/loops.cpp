@@ -72,9 +72,8 @@ template <class Bits, class T>
   return i;
 }
 
-/// Every processor with AVX2 has F16C, for which clang 16 cannot ask.
 std::size_t by_processor(auto to, auto from) {
-  return __builtin_cpu_supports("avx2") ? by_f16c(to, from.data()) : 0;
+  return __builtin_cpu_supports("f16c") ? by_f16c(to, from.data()) : 0;
 }
 #elif defined(__aarch64__)
 std::size_t by_processor(std::span<float> to, std::span<const std::uint16_t> from) {

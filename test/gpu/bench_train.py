@@ -52,7 +52,7 @@ class Archive(unittest.TestCase):
         cls.top = cls.folder / "parajoule-gpu"
         cls.python = subprocess.check_output([ROOT / ".ci/python-torch", "newest"], text=True).strip()
         for words in ([f"{ROOT}/bench/gpu.sh", "pack", "gpu.tar.gz"], ["tar", "-xzf", "gpu.tar.gz"],
-                      ["g++", "-std=c++20", "-shared", "-fPIC", "-Wl,-z,muldefs", f"-I{ROOT}/src",
+                      ["g++", "-std=c++23", "-shared", "-fPIC", "-Wl,-z,muldefs", f"-I{ROOT}/src",
                        f"{ROOT}/test/gpu/bench_nvml.cpp",
                        f"{ROOT}/src/metering/testing/nvml_stub.cpp", "-o", "libnvidia-ml.so.1"]):
             subprocess.run(words, cwd=cls.folder, check=True,

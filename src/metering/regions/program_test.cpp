@@ -261,7 +261,7 @@ TEST(Program, AChildOfAForkBeginsAnewAndTheParentGoesOn) {
               if (own.active() != Program::Active::no) return 2;
               if (own.begin("child's", false) != 0) return 3;
               own.stop();
-#ifndef THREAD_SANITIZER  // which allows no threads after a fork
+#ifndef __SANITIZE_THREAD__  // which allows no threads after a fork
               own.start(options, 1000);
               const auto mine = own.begin("child's", false);
               if (mine == 0) return 4;

@@ -29,8 +29,7 @@ int main(void) {
   parajoule_options options = {sizeof options, 1000};
   if (parajoule_start(&options) != PARAJOULE_OK) return failed("start");
   parajoule_region region = parajoule_begin("a region");
-  volatile double sum = 0;
-  for (int i = 0; i < 1000000; ++i) sum += 1.0 / (1 + i);
+  for (volatile int step = 0; step < 1000000; ++step) continue;
   if (parajoule_end(region) != PARAJOULE_OK) return failed("end");
   parajoule_result* result = NULL;
   if (parajoule_energy_of(region, &result) != PARAJOULE_OK) return failed("energy_of");

@@ -41,8 +41,7 @@ template <WeightDecay decay, class T>
   }
 }
 
-// Plain functions, because only those are compiled for several instruction sets; with a name that
-// no other file has, because clang 16 shares what chooses between them by the name alone.
+// Plain functions, because only those are compiled for several instruction sets.
 PARAJOULE_VECTORISED void update_adam(const Elements<float>& e, const Coefficients<float>& c,
                                       WeightDecay decay) {
   decay == WeightDecay::coupled ? adam_loop<WeightDecay::coupled>(e, c)

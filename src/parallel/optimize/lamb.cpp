@@ -34,8 +34,7 @@ template <class T>
   }
 }
 
-// Plain functions, because only those are compiled for several instruction sets; with a name that
-// no other file has, because clang 16 shares what chooses between them by the name alone.
+// Plain functions, because only those are compiled for several instruction sets.
 PARAJOULE_VECTORISED void change_of_lamb(const Elements<float>& e, const Coefficients<float>& c,
                                          float* change) {
   lamb_loop(e, c, change);

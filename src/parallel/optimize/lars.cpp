@@ -37,8 +37,7 @@ template <class T>
   }
 }
 
-// Plain functions, because only those are compiled for several instruction sets; with a name that
-// no other file has, because clang 16 shares what chooses between them by the name alone.
+// Plain functions, because only those are compiled for several instruction sets.
 PARAJOULE_VECTORISED void update_lars(const LarsPiece<float>& p) { lars_loop(p); }
 PARAJOULE_VECTORISED void update_lars(const LarsPiece<double>& p) { lars_loop(p); }
 
