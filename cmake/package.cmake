@@ -15,6 +15,16 @@ set(CPACK_DEBIAN_PACKAGE_DEPENDS "openmpi-bin, libopenblas0-pthread, libucx0, tz
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "dataset-fashion-mnist, gnuplot-nox, python3")
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS "python3-torch")
 
+# A compiler that is newer than the system has a newer libstdc++, which goes with the programs. Linked
+# statically, it would be a second one beside that of libtorch.
+execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=libstdc++.so.6
+  OUTPUT_VARIABLE standard_library OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
+file(REAL_PATH ${standard_library} standard_library)
+if(NOT PARAJOULE_CONDA AND NOT standard_library MATCHES "^(/usr)?/lib")
+  install(FILES ${standard_library} RENAME libstdc++.so.6 DESTINATION lib/parajoule)
+  set_property(TARGET parajoule-train parajoule-hosts APPEND PROPERTY INSTALL_RPATH $ORIGIN/../../lib/parajoule)
+endif()
+
 # Python of the system looks here.
 install(DIRECTORY python/parajoule DESTINATION lib/python3/dist-packages COMPONENT debian
   EXCLUDE_FROM_ALL FILES_MATCHING PATTERN *.py)
