@@ -1,39 +1,39 @@
 # What builds, runs and tests Parajoule on any Linux, without root: the counterparts of .ci/packages.
-# ./quickstart and ./check install it. Pinned versions are Debian 12's, or the nearest that fit.
+# ./quickstart and ./check install it. Libraries have their newest releases that fit together.
 name: parajoule
 channels:
   - conda-forge
   - nodefaults
 dependencies:
-  - gxx=12
+  - gxx>=16
   - conda-gcc-specs  # the compiler and what it builds find these libraries without activation
   - binutils
   - sysroot_linux-64=2.28  # .ci/conda names the machine's own processor
-  - cmake=3
+  - cmake>=4.4
   - ninja
   - ccache
   - libtorch>=2.14
-  - openmpi=4.1
+  - openmpi>=5
   - openssh
   - ucx
   - openssl
   - libjpeg-turbo
   - libpng
   - zlib
-  - minizip=1.2
+  - minizip=1  # for tests; version 4 is another library, minizip-ng
   - expat
   - libnetcdf
-  - hdf5=1.14
+  - hdf5
   - libmatio
-  - tomlplusplus=3.3
-  - cli11=2.3
+  - tomlplusplus
+  - cli11
   - fmt
-  - nlohmann_json=3.11
+  - nlohmann_json
   - rapidjson
   - libsqlite
   - libboost-devel
-  - eigen=3.4
-  - gnuplot=5.4
+  - eigen
+  - gnuplot
   - fonts-conda-forge
   - tzdata
   - gtest

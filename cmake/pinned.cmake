@@ -32,36 +32,36 @@ function(unpack_pinned package)
 endfunction()
 
 # Headers serve every processor.
-pinned(linux-64 cli11 2.3.2 hcb278e6_0
-  f09e9475cf23580c8b66a19d789b17defe42d926a92162343b9a7b2a1c2fbb92 include)
-pinned(linux-64 eigen 3.4.0 h54a6638_2
-  a627704a4dc57459dbcdec8296c3f7f1801e53d441b7cadb56a2caa57920a5b3 include)
+pinned(linux-64 cli11 2.7.2 h54a6638_1
+  0520c8c4c7746e80ec53972a363e74cfc10914e0026432b32eb2ddf19f7c7ae8 include)
+pinned(linux-64 eigen 5.0.1 h19c2612_3
+  e134dba3ad3523573d5902ff1222a4033372089ea31efa99e6adaf0aa18f904a include)
 pinned(linux-64 expat 2.8.5 hd2095e1_0
   c18c5196847fbf5ba3653f13664bf1a57c87aaa063b87d77c246e3b040aa1963 include)
-pinned(linux-64 fmt 12.1.0 h76c4fd7_1
-  25d14a197601fdd616f2e501431b52887e69b31e7defbc1679381d718357ceb7 include)
-pinned(linux-64 nlohmann_json 3.11.3 he02047a_1
-  ce4bcced4f8eea71b7cac8bc3daac097abf7a5792f278cd811dedada199500c1 include)
+pinned(linux-64 fmt 12.2.0 h76c4fd7_1
+  022af33b6414620813d13c072251e96af68549657fa149fc41fbb4e71d99f115 include)
+pinned(linux-64 nlohmann_json 3.12.0 h54a6638_2
+  8f8b554c74b032b3e63a8828fb0ecc7ae4f5c5a6bd0afcf75423d5ff79290cb0 include)
 pinned(linux-64 rapidjson 1.1.0.post20250205 h54a6638_0
   6f56a91c14ca82f7df65adeedbcd45d6496baa34535c231e18c5cc45ba284821 include)
 pinned(linux-64 tomlplusplus 3.3.0 hcb278e6_0
   c731301896e33e177f0a9fed1867fa620072fb2598196fce1a4f6776e80f0b5c include)
-pinned(noarch libboost-headers 1.90.0 h707e725_3
-  ca00a55588bd34d7cb8b5ffa9ad535bf3a1e16a88fea6b5fb98a22e76e69b673 include/boost/math)
+pinned(linux-64 libboost-headers 1.91.0 ha770c72_0
+  a0c091d6d98fdee01d64af4c139ca3e58e23eb1fac5bb06eda2fd10fb98b5a4f include/boost/math)
 
 # These binaries need only glibc 2.17. SQLite's are the builds without ICU.
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
   pinned(linux-64 libexpat 2.8.5 hd2095e1_0
     6de73033a7c5f712c9c5a54124e4581e025691029835e5bceaf10a333a7e7bc0 lib)
-  pinned(linux-64 libsqlite 3.53.4 h0737f62_1
-    35c05bd0adfaf6fcac01fc3a42214e4e2a44e32f7ce2c77ddae419522c3c328d include lib)
+  pinned(linux-64 libsqlite 3.54.1 h0737f62_100
+    107ba2f9134b45a6fdaf8d2485f432e3a643fdfaf711a325d0c9139b580b3523 include lib)
   pinned(linux-64 zlib 1.3.2 h25fd6f3_3
     16080a1c7724f7d25727cdc23c7658e0cec2db52448c1dc0c33467ee2c6e1c62 include lib/libz.a)
 elseif(CMAKE_SYSTEM_PROCESSOR STREQUAL aarch64)
   pinned(linux-aarch64 libexpat 2.8.5 h4154aff_0
     d155b9ee74abac0865095a66ebb008be967937a6deea6e7666ba01ead4a155fc lib)
-  pinned(linux-aarch64 libsqlite 3.51.2 h022381a_0
-    22d51ca175abb6792bb31a67c8d13d55de04a1140500fb82629f6fb77e1d28df include lib)
+  pinned(linux-aarch64 libsqlite 3.53.4 hd26f1b6_102
+    08e6e0f7eae7174bf3e31009e4afebbbd227737248e3ef864b32c0d7698eba1c include lib)
   pinned(linux-aarch64 zlib 1.3.2 hdc9db2a_3
     3f3c296477cf26474660942f4d8ec104a8eee2cb1abc7c5bfec9ac1102c66451 include lib/libz.a)
 else()
