@@ -57,7 +57,7 @@ std::string_view as_utf8(std::string_view bytes, std::string& own) {
     text = own = converted_from("UTF-16", 2, bytes);
   else if (!is_utf8(bytes))
     text = own = converted_from("CP1252", 1, bytes);
-  if (text.find('\n') == text.npos && text.find('\r') != text.npos) {
+  if (!text.contains('\n') && text.contains('\r')) {
     if (text.data() != own.data()) own = std::string(text);
     std::ranges::replace(own, '\r', '\n');
     text = own;

@@ -49,7 +49,7 @@ bool is_hidden(std::string_view path) {
   while (!path.empty()) {
     const std::string_view name = path.substr(0, path.find('/'));
     if (name.starts_with('.') && name != "." && name != "..") return true;
-    if (std::ranges::count(left_behind, lower_case(name)) > 0) return true;
+    if (std::ranges::contains(left_behind, lower_case(name))) return true;
     path.remove_prefix(std::min(name.size() + 1, path.size()));
   }
   return false;

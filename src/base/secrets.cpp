@@ -26,7 +26,7 @@ bool is_blank(char sign) { return sign == ' ' || (sign >= '\t' && sign <= '\r');
 bool is_quote(char sign) { return sign == '\'' || sign == '"' || sign == '`'; }
 
 bool is_among(std::string_view word, std::initializer_list<std::string_view> words) {
-  return std::ranges::find(words, word) != words.end();
+  return std::ranges::contains(words, word);
 }
 
 /// The longest beginning of `text` whose characters all `belong`.

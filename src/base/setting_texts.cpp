@@ -25,7 +25,7 @@ SettingTexts settings_in_lines(std::string_view lines) {
 }
 
 bool are_lines_damaged(std::string_view lines) {
-  return !lines.ends_with('\n') || lines.find('\0') != lines.npos;
+  return !lines.ends_with('\n') || lines.contains('\0');
 }
 
 }  // namespace parajoule::base

@@ -8,7 +8,7 @@ std::string shell_word(std::string_view text) {
   constexpr std::string_view plain = "_-+=:,./@^%";
   const auto bare = [&](char sign) {
     return (sign >= '0' && sign <= '9') || (sign >= 'a' && sign <= 'z') ||
-           (sign >= 'A' && sign <= 'Z') || plain.find(sign) != plain.npos;
+           (sign >= 'A' && sign <= 'Z') || plain.contains(sign);
   };
   if (!text.empty() && std::ranges::all_of(text, bare)) return std::string(text);
   std::string word = "'";

@@ -58,7 +58,7 @@ std::map<std::string, std::string> wait_sites() {
   for (std::string call, next; std::getline(calls, call) && std::getline(calls, next);) {
     const std::uintptr_t address = std::stoul(next, nullptr, 16);
     const std::string line = output_of(fmt::format("addr2line -se {} {:x}", program, address - 1));
-    parajoule::base::ensure(line.find('?') == std::string::npos, "the build has line numbers");
+    parajoule::base::ensure(!line.contains('?'), "the build has line numbers");
     sites[line.substr(0, line.find_first_of(" \n"))] += entry_of(address);
   }
   return sites;

@@ -24,7 +24,7 @@ constexpr Modes mixed = Modes(standin::modes).last(2);
 /// Those of `wishes` that the entry has options for.
 Given offered(const auto& entry, Given wishes) {
   std::erase_if(wishes, [&](const auto& wish) {
-    return std::ranges::count(entry.options, wish.first, &base::Option::name) == 0;
+    return !std::ranges::contains(entry.options, wish.first, &base::Option::name);
   });
   return wishes;
 }
@@ -59,7 +59,7 @@ bool races(const experiment::Choice& method) {
   const methods::Traits traits = methods::method(method.name).traits(method.settings);
   return traits.services ||
          (traits.serving != methods::Serving::none && traits.pace != methods::Pace::common) ||
-         std::ranges::count(traits.needs, methods::Need::Kind::clock, &methods::Need::kind) > 0;
+         std::ranges::contains(traits.needs, methods::Need::Kind::clock, &methods::Need::kind);
 }
 
 class OnGpus : public Train {

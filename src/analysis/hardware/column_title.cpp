@@ -59,7 +59,7 @@ std::optional<PerEnergy> per_energy(std::vector<std::string> words) {
 bool has_factor(const PerEnergy& unit) {
   constexpr std::string_view factors[] = {"10",  "100",      "1000", "000",    "k",
                                           "tsd", "thousand", "mio",  "million"};
-  return std::ranges::count(factors, unit.earlier) > 0;
+  return std::ranges::contains(factors, unit.earlier);
 }
 
 std::optional<std::string> currency_of(std::string word) {
@@ -96,12 +96,12 @@ std::optional<TariffUnit> carbon_unit_in(std::string_view title) {
   if (!unit) {
     // A carbon intensity without any unit is in grams per kWh, as Electricity Maps gives it.
     const auto other_mass = [](auto& word) { return size_of(word, in_grams).value_or(1) != 1; };
-    const bool usual = std::ranges::count(words, "intensity") > 0 &&
+    const bool usual = std::ranges::contains(words, "intensity") &&
                        title.find_first_of("/%") == title.npos &&
                        std::ranges::none_of(words, other_mass);
     return usual ? std::optional(TariffUnit{}) : std::nullopt;
   }
-  if (has_factor(*unit) || title.find("Mg") != title.npos) return {};  // tonnes, or milligrams
+  if (has_factor(*unit) || title.contains("Mg")) return {};  // tonnes, or milligrams
   auto grams = unit->before == "intensity" && unit->kwh == 1 ? 1 : size_of(unit->before, in_grams);
   for (const std::string& word : unit->after)
     if (const auto other = size_of(word, in_grams)) grams = other;
@@ -112,12 +112,11 @@ std::optional<TariffUnit> price_unit_in(std::string_view title) {
   constexpr std::string_view of_tax[] = {"inc",  "incl", "inkl", "ex", "exc",
                                          "excl", "vat",  "tax",  "net"};
   std::vector<std::string> words = tables::words_of(title);
-  std::erase_if(words, [&](const auto& word) { return std::ranges::count(of_tax, word) > 0; });
+  std::erase_if(words, [&](const auto& word) { return std::ranges::contains(of_tax, word); });
   const auto unit = per_energy(words);
   if (!unit || has_factor(*unit)) return {};
-  if (title.find("GBp") != title.npos || unit->before == "gbx")
-    return TariffUnit{100 * unit->kwh, "GBP"};
-  const auto is_cent = [](std::string_view word) { return std::ranges::count(cents, word) > 0; };
+  if (title.contains("GBp") || unit->before == "gbx") return TariffUnit{100 * unit->kwh, "GBP"};
+  const auto is_cent = [](std::string_view word) { return std::ranges::contains(cents, word); };
   if (is_cent(unit->before) || std::ranges::any_of(unit->after, is_cent))
     return TariffUnit{100 * unit->kwh};
   const auto currency = currency_of(unit->before);
@@ -128,7 +127,7 @@ std::optional<TariffUnit> price_unit_in(std::string_view title) {
 
 std::optional<std::string> zone_in(std::string_view title) {
   const std::vector<std::string> words = tables::words_of(title);
-  const auto has = [&](std::string_view word) { return std::ranges::count(words, word) > 0; };
+  const auto has = [&](std::string_view word) { return std::ranges::contains(words, word); };
   // Older exports of ENTSO-E say `MTU (CET)`, but have summer time too.
   for (const MarketZone& zone : market_zones)
     if (has(zone.winter) && (has(zone.summer) || (has("mtu") && zone.winter != "gmt")))
@@ -142,7 +141,7 @@ std::optional<std::string> zone_in(std::string_view title) {
     return word.starts_with("gmt") || word.starts_with("utc") || word.ends_with("utc");
   });
   if (utc && std::ranges::none_of(title, tables::is_digit)) return "UTC";
-  return utc || title.find(':') != title.npos ? offset_in(std::string(title)) : std::nullopt;
+  return utc || title.contains(':') ? offset_in(std::string(title)) : std::nullopt;
 }
 
 std::optional<double> offset_of_abbreviation(std::string_view text) {

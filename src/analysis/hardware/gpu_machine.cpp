@@ -39,7 +39,7 @@ Machine single_gpu(const GpuModel& gpu, const Platform& platform) {
   Kernels& kernels = machine.kernels.emplace();
   take_data_sheet(kernels, gpu);
   kernels.attention_share = family.attention_share;
-  kernels.checked = std::ranges::count(compared_gpus, gpu.name) > 0;
+  kernels.checked = std::ranges::contains(compared_gpus, gpu.name);
   if (!platform.has_only_pcie()) {
     kernels.node_share = fitted_node_share;
     kernels.network_share = fitted_network_share;

@@ -85,7 +85,7 @@ Tariff::Tariff(std::vector<Slot> slots, std::string currency, const std::string&
   std::vector<double> lengths;
   for (std::size_t i = 1; i < slots_.size(); ++i)
     lengths.push_back(slots_[i].begin - slots_[i - 1].begin);
-  if (std::ranges::find(lengths, 0.0) != lengths.end())
+  if (std::ranges::contains(lengths, 0.0))
     throw base::Error(base::Fault::input,
                       name + ": has several numbers for the same times: export one series alone");
   std::ranges::nth_element(lengths, lengths.begin() + std::ptrdiff_t(lengths.size() / 2));

@@ -128,7 +128,7 @@ std::optional<Period> time_in(std::string_view text, tables::DateOrder dates) {
 }
 
 std::optional<Period> period_in(std::string_view text, tables::DateOrder dates) {
-  const std::string_view to = text.find(" – ") == text.npos ? " - " : " – ";
+  const std::string_view to = !text.contains(" – ") ? " - " : " – ";
   const std::size_t dash = text.find(to);
   auto period = time_in(text.substr(0, dash), dates);
   if (!period || dash == text.npos) return period;

@@ -41,7 +41,7 @@ double process_offset_at(double moment) {
 
 // The C library silently takes a name without a file for UTC (tzset(3)).
 bool TimeZone::is_listed(const std::string& name) {
-  if (name.starts_with('/') || name.find('.') != name.npos) return false;
+  if (name.starts_with('/') || name.contains('.')) return false;
   std::string magic(4, '\0');
   std::ifstream(zone_file(name)).read(magic.data(), std::ssize(magic));
   return magic == "TZif";

@@ -138,7 +138,7 @@ std::optional<Separated> separated(std::string_view text) {
       return table;
     Lines ahead = lines;
     std::string_view below;
-    if (line.find("JobID") != line.npos && ahead.next(below) && aligned::is_rule(below))
+    if (line.contains("JobID") && ahead.next(below) && aligned::is_rule(below))
       return aligned::from_sacct(line, lines);
   }
   return {};

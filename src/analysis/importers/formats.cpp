@@ -84,7 +84,7 @@ constinit const tables::Layout sacct_layout{
 /// For the beginning of a file that a known tool wrote in a form that cannot be imported: the cause
 /// and the remedy, to follow the file's name. Empty for other files.
 std::string near_miss(std::string_view head) {
-  const auto has = [&](std::string_view word) { return head.find(word) != head.npos; };
+  const auto has = [&](std::string_view word) { return head.contains(word); };
   const std::string sacct =
       "; run sacct -DP -o "
       "JobID,JobName,State,Start,ElapsedRaw,AllocNodes,AllocTRES,NodeList,ConsumedEnergyRaw";

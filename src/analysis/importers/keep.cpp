@@ -207,7 +207,7 @@ std::string content_of(const OldRun& run) {
 
 bool has_more(const KnownRun& known) {
   const auto sources = store::Reader(known.file).rows<store::Source>();
-  return std::ranges::find(sources, "outlet", &store::Source::device_kind) != sources.end();
+  return std::ranges::contains(sources, "outlet", &store::Source::device_kind);
 }
 
 fs::path Keeper::write(const Imported& imported, const OldRun& run, const std::string& file,

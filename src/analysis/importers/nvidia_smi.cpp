@@ -488,7 +488,7 @@ class NvidiaSmiReader {
     std::string passed_over;
     for (std::size_t i = 0; i < head_.size(); ++i)
       if (i != time_ && i != key_ && i != index_ && i != name_ && i != driver_ && i != host_ &&
-          std::ranges::find(kept_, i, &Kept::column) == kept_.end())
+          !std::ranges::contains(kept_, i, &Kept::column))
         passed_over += (passed_over.empty() ? "" : ", ") + std::string(head_[i]);
     if (!passed_over.empty())
       note(store::Severity::note, *start_, "ignored columns: " + passed_over);
@@ -532,7 +532,7 @@ bool is_nvidia_smi(std::string_view head) {
   std::string_view line;
   std::vector<std::string_view> cells;
   while (lines.next(line)) {
-    if (line.find("--query-gpu") != line.npos) continue;  // the command, as a shell shows it
+    if (line.contains("--query-gpu")) continue;  // the command, as a shell shows it
     split(line, ',', cells);
     if (renamed_power(cells)) return true;
     for (std::string_view cell : cells)

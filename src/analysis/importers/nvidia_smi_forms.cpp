@@ -31,9 +31,9 @@ class Reports {
       take_table_row(line);
     else if (line.starts_with(' '))
       take_entry(line);
-    else if (line.starts_with("GPU ") && line.find(':') != std::string_view::npos)
+    else if (line.starts_with("GPU ") && line.contains(':'))
       gpu_ = first_word(line.substr(4));
-    else if (line.starts_with("Timestamp") && line.find(':') != std::string_view::npos)
+    else if (line.starts_with("Timestamp") && line.contains(':'))
       take_time(base::trimmed(line.substr(line.find(':') + 1)));
     else
       take_time(base::trimmed(line));
@@ -145,9 +145,7 @@ std::string_view field_of(const Cells& values) {
 }  // namespace nvidia_smi_forms
 
 std::optional<Separated> from_nvidia_smi_reports(std::string_view text) {
-  if (text.find("NVIDIA-SMI") == std::string_view::npos &&
-      text.find("NVSMI LOG") == std::string_view::npos)
-    return {};
+  if (!text.contains("NVIDIA-SMI") && !text.contains("NVSMI LOG")) return {};
   nvidia_smi_forms::Reports reports;
   Lines lines(text.substr(0, text.rfind('\n')));  // what follows may be half a number
   for (std::string_view line; lines.next(line);) reports.take(lines.number(), line);

@@ -517,7 +517,7 @@ bool is_sacct(std::string_view head) {
 }
 
 bool is_aligned_sacct(std::string_view head) {
-  return head.find("JobID") != head.npos && head.find("-- --") != head.npos;
+  return head.contains("JobID") && head.contains("-- --");
 }
 
 OldFile read_sacct(const Content& content) { return SacctReader(content).read(); }

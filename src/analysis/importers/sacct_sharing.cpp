@@ -12,9 +12,8 @@ namespace {
 
 std::vector<std::string> hosts_in(std::string_view list) {
   std::vector<std::string> hosts = base::hosts_in(list);
-  std::erase_if(hosts, [](const std::string& name) {
-    return name == "None assigned" || name.find('[') != name.npos;
-  });
+  std::erase_if(
+      hosts, [](const std::string& name) { return name == "None assigned" || name.contains('['); });
   return hosts;
 }
 

@@ -164,7 +164,7 @@ std::string head_of(const std::filesystem::path& file) {
 /// log, or is an object that ends early. macOS hides its own data in files such as `._a.json`.
 bool seems_damaged(const std::filesystem::path& file, std::string_view head) {
   const std::string name = file.filename().string();
-  if (name.find(".json") == std::string::npos || name.starts_with('.')) return false;
+  if (!name.contains(".json") || name.starts_with('.')) return false;
   const std::string_view text = base::trimmed(head);
   if (text.starts_with('{')) return head.size() < head_bytes && !text.ends_with('}');
   return !text.starts_with('[') && format_of(head) == nullptr;
@@ -215,10 +215,10 @@ bool is_trace(const std::filesystem::path& file) {
   } catch (const base::Error& error) {
     if (error.fault != base::Fault::input) throw;
     // A trace that cannot be read must not be left out of its job in silence.
-    return file.filename().string().find(".json") != std::string::npos;
+    return file.filename().string().contains(".json");
   }
   if (kineto::seems_damaged(file, head)) return true;
-  const auto has = [&](std::string_view key) { return head.find(key) != std::string::npos; };
+  const auto has = [&](std::string_view key) { return head.contains(key); };
   if (head.starts_with('[')) return has(kineto::process_without_kineto);
   return base::trimmed(head).starts_with('{') &&
          (has("\"traceEvents\"") || has("\"deviceProperties\""));
@@ -226,7 +226,7 @@ bool is_trace(const std::filesystem::path& file) {
 
 std::vector<std::filesystem::path> traces_in(const std::filesystem::path& folder) {
   auto files = kineto::files_in(folder, [](const std::filesystem::path& file) {
-    return file.filename().string().find(".json") != std::string::npos && is_trace(file);
+    return file.filename().string().contains(".json") && is_trace(file);
   });
   if (files.empty())
     throw base::Error(

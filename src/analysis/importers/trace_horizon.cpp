@@ -81,7 +81,7 @@ bool may_lack_other_lanes(const Events& events) {
   return events.lacks_events &&
          (!events.gpu_models.empty() || !events.launches.empty() || events.world_size > 1 ||
           !events.transfers.empty() ||
-          std::ranges::count(events.scopes, Role::collective_call, &Event::role) > 0);
+          std::ranges::contains(events.scopes, Role::collective_call, &Event::role));
 }
 
 }  // namespace parajoule::importers::kineto

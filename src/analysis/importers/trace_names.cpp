@@ -24,7 +24,7 @@ struct NameRule {
 bool has_any(std::string_view name, std::string_view words) {
   while (!words.empty()) {
     const std::string_view word = words.substr(0, words.find(' '));
-    if (name.find(word) != std::string_view::npos) return true;
+    if (name.contains(word)) return true;
     words.remove_prefix(std::min(words.size(), word.size() + 1));
   }
   return false;
@@ -67,7 +67,7 @@ Role host_role(Category category, std::string_view name) {
   for (const auto& [prefix, role] : host_prefixes)
     if (name.starts_with(prefix)) return role;
   if (category == Category::annotation) return Role::scope;
-  if (name.find("::") != std::string_view::npos) return Role::operation;
+  if (name.contains("::")) return Role::operation;
   return is_old_node(name) ? Role::backward : Role::scope;
 }
 

@@ -86,7 +86,7 @@ void add_wrappers(const Events& events, RankTrace& trace) {
     is_seen[scope.name] = true;
     const std::string& name = events.names[scope.name];
     if (trace.library.empty()) trace.library = library_of(name);
-    if (scope.role == Role::loader && name.find("_SingleProcess") != std::string::npos)
+    if (scope.role == Role::loader && name.contains("_SingleProcess"))
       trace.facts.loads_without_workers = true;
   }
 }

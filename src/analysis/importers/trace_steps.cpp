@@ -128,7 +128,7 @@ class PhaseCutter {
       : events_(events),
         anchors_(anchors),
         steps_(steps),
-        has_optimizer_(std::ranges::count(anchors, Role::optimizer, &Anchor::role) > 0) {}
+        has_optimizer_(std::ranges::contains(anchors, Role::optimizer, &Anchor::role)) {}
 
   void add(Span step) {
     now_ = step.begin;

@@ -51,7 +51,7 @@ Cells common_head(std::string_view text, const Tool& tool) {
   bool differ = false;
   Lines lines(text);
   for (std::string_view line; lines.next(line);) {
-    if (line.find(tool.word) == std::string_view::npos || !tool.is_head(line)) continue;
+    if (!line.contains(tool.word) || !tool.is_head(line)) continue;
     split(line, tool.separator, cells);
     if (first.empty()) all = first = cells;
     differ = differ || cells != first;
@@ -72,7 +72,7 @@ std::optional<Separated> with_one_head(std::string_view text, const Tool& tool) 
   Lines lines(text);
   for (std::string_view line; lines.next(line);) {
     split(line, tool.separator, cells);
-    if (line.find(tool.word) != std::string_view::npos && tool.is_head(line)) {
+    if (line.contains(tool.word) && tool.is_head(line)) {
       places.clear();
       for (const std::string_view name : all) places.push_back(place_of(cells, name));
       columns = cells.size();
@@ -108,7 +108,7 @@ std::optional<Separated> without_labels(std::string_view text) {
     if (!lines.next(head) || lines.number() > most_lines) return {};
   std::set<std::string_view> tasks = {take_label(head)};
   if (tasks.contains("")) return {};
-  const bool named = head.find("uuid") != std::string_view::npos;
+  const bool named = head.contains("uuid");
   NumberedText out;
   out.put(lines.number(), fmt::format("{}{}", named ? "" : "node, ", head));
   for (std::string_view line; lines.next(line);) {
@@ -133,7 +133,7 @@ Cells with_whole_lists(std::string_view line) {
   bool in_brackets = false, in_resources = false;
   for (std::size_t begin = 0; begin <= line.size();) {
     const std::string_view piece = line.substr(begin, line.find(',', begin) - begin);
-    const bool resource = piece.find('=') != std::string_view::npos;
+    const bool resource = piece.contains('=');
     if (in_brackets || (in_resources && resource))
       cells.back() = {cells.back().begin(), piece.end()};
     else

@@ -59,7 +59,7 @@ Finding line_finding(const Run& run, const CallSite& site, const Cost& saving) {
 std::optional<std::string> places_with(const std::vector<CallSite>& lines, Seconds time) {
   std::vector<std::string> places;
   for (const CallSite& line : lines) {
-    if (std::ranges::count(places, line.caller.place()) == 0) {
+    if (!std::ranges::contains(places, line.caller.place())) {
       if (places.size() == 3) continue;
       places.push_back(line.caller.place());
     }

@@ -98,7 +98,7 @@ std::vector<MedianStep> sampled_steps(const RecordRows& rows, const Run& run) {
   const auto given = number_setting(rows.record, "samples_per_step");
   std::map<std::int64_t, MedianStep> by_place;
   for (const auto& [number, process] : rows.processes)
-    if (!run.training || std::ranges::count(longest.processes, number) > 0)
+    if (!run.training || std::ranges::contains(longest.processes, number))
       for (const store::SampledStep& own : process.sums.sample) {
         MedianStep& step = by_place[own.place];
         step.time += (own.whole - step.time) / ++step.ranks;

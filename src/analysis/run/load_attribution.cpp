@@ -30,7 +30,7 @@ std::vector<int> users_of(const Node& node, std::size_t source, const std::vecto
                           int first_place) {
   std::vector<int> users;
   for (const Gpu& gpu : node.gpus)
-    if (std::ranges::count(gpu.sources, source) > 0)
+    if (std::ranges::contains(gpu.sources, source))
       for (const int place : gpu.ranks)
         if (place >= first_place && place - first_place < std::ssize(ranks))
           users.push_back(place - first_place);

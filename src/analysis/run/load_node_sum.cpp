@@ -157,7 +157,7 @@ constexpr std::array<std::string_view, 7> on_sharing = {
 void keep_ranks(const RecordRows& rows, NodeSum& sum) {
   for (measure::TrainingRank& rank : sum.part.ranks) {
     std::erase_if(rank.facts, [](const auto& fact) {
-      return std::ranges::count(on_sharing, fact.first) == 0 && fact.first != standstill_fact;
+      return !std::ranges::contains(on_sharing, fact.first) && fact.first != standstill_fact;
     });
     const ProcessRows& own = rows.processes.at(rank.process);
     rank.stepped.reset();

@@ -23,7 +23,7 @@ constexpr std::size_t most_loaded_notes = 1000;
 /// Nodes that are alike say the same.
 template <class Line>
 void add_once(std::vector<Line>& lines, Line line) {
-  if (std::ranges::find(lines, line) == lines.end()) lines.push_back(std::move(line));
+  if (!std::ranges::contains(lines, line)) lines.push_back(std::move(line));
 }
 
 /// Returns whether the note is shown apart from the others.
@@ -64,7 +64,7 @@ bool take_fact(const store::Note& note, const store::NoteFact& fact, Run& run) {
       break;
     case Topic::failure:
       run.failure = note.text;
-      run.has_diverged = note.text.find("lower the learning rate") != std::string::npos;
+      run.has_diverged = note.text.contains("lower the learning rate");
       break;
   }
   return false;

@@ -194,7 +194,7 @@ bool keeps_to(const Trail& trail, const std::pair<Frame, Frame>& order) {
   const auto departs = [&](const Frame& one, const Frame& next) {
     return one == order.first && next != order.second;
   };
-  return std::ranges::count(trail, order.second) > 0 && trail.back() != order.first &&
+  return std::ranges::contains(trail, order.second) && trail.back() != order.first &&
          std::ranges::adjacent_find(trail, departs) == trail.end();
 }
 

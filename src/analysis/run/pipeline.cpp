@@ -155,7 +155,7 @@ std::map<int, Seconds> usual_computing(const PipelineReplay& replay, const Train
     Replicas slow, others;
     for (const std::size_t place : replicas) {
       const int rank = training.ranks[place].rank;
-      (std::ranges::count(training.slow_ranks, rank, &SlowRank::rank) > 0 ? slow : others)
+      (std::ranges::contains(training.slow_ranks, rank, &SlowRank::rank) ? slow : others)
           .push_back(place);
     }
     const Seconds usual = stages[stage] = replay.computing(others.empty() ? replicas : others);

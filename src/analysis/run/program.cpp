@@ -13,8 +13,7 @@ namespace parajoule::run {
 std::string Frame::place() const {
   constexpr std::size_t longest_path = 24;
   std::string_view path = file;
-  while (path.size() > longest_path && path.find('/') != path.npos)
-    path.remove_prefix(path.find('/') + 1);
+  while (path.size() > longest_path && path.contains('/')) path.remove_prefix(path.find('/') + 1);
   return is_users() ? fmt::format("{}:{}", path, line) : std::string(path);
 }
 

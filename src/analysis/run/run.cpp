@@ -49,7 +49,7 @@ Cost Node::cost_of(const Gpu& gpu) const {
     // A module stays in the total while the job uses one of its GPUs.
     if (source.counts != gpu.counts()) continue;
     const auto sharing = std::ranges::count_if(gpus, [&](const Gpu& other) {
-      return other.counts() == gpu.counts() && std::ranges::count(other.sources, place) > 0;
+      return other.counts() == gpu.counts() && std::ranges::contains(other.sources, place);
     });
     cost.energy(source.description.label) +=
         source.energy.value_or(base::Joules{}) / double(sharing);

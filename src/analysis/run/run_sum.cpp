@@ -114,7 +114,7 @@ std::optional<RunSum> stored_run_sum(const store::FoundRun& found) try {
   decode(sum);
   decode.require(sum.standing >= store::Standing::done && sum.standing <= store::Standing::killed);
   for (const RunSum::Energy& energy : sum.energies)
-    decode.require(std::ranges::count(labels, energy.label) > 0);
+    decode.require(std::ranges::contains(labels, energy.label));
   return sum;
 } catch (const base::Error&) {
   return {};  // The record's rows give the same sum.

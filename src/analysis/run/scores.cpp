@@ -92,7 +92,7 @@ std::vector<ScoreComparison> compare_scores(std::span<const Scores> first,
   std::vector<ScoreComparison> comparisons;
   for (const Scores& scores : first)
     for (const ScoreSeries& series : scores) {
-      if (std::ranges::count(comparisons, series.name, &ScoreComparison::name) > 0) continue;
+      if (std::ranges::contains(comparisons, series.name, &ScoreComparison::name)) continue;
       const std::array versions = {trained_curves(first, series.name),
                                    trained_curves(second, series.name)};
       if (!versions[1].empty()) comparisons.push_back(compare_curves(series.name, versions, unit));

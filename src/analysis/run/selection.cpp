@@ -17,7 +17,7 @@ bool is_in_period(double start, const RunFilter& filter) {
 
 /// An empty list wants any text.
 bool is_wanted_text(const std::string& text, const std::vector<std::string>& wanted) {
-  return wanted.empty() || std::ranges::count(wanted, text) > 0;
+  return wanted.empty() || std::ranges::contains(wanted, text);
 }
 
 void keep_candidates(std::vector<store::FoundRun>& runs, const RunFilter& filter) {

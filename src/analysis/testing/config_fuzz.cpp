@@ -19,7 +19,7 @@ extern "C" int LLVMFuzzerTestOneInput(const char* letters, std::size_t count) {
     if (llm::parts_of({model, training, {.pipeline_parallel = 3}}).size() != 3) std::abort();
   } catch (const base::Error& error) {
     const std::string_view what = error.what();
-    if (error.fault != base::Fault::input || what.find('\n') != what.npos) std::abort();
+    if (error.fault != base::Fault::input || what.contains('\n')) std::abort();
   }
   return 0;
 }

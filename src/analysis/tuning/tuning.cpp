@@ -27,7 +27,7 @@ Trial trial_of(const study::Run& run, const std::string& value) {
 }
 
 bool has_value(const study::Point& point, const study::Axis& axis, const std::string& value) {
-  return std::ranges::count(point.set, study::Assignment{axis.key, value}) > 0;
+  return std::ranges::contains(point.set, study::Assignment{axis.key, value});
 }
 
 }  // namespace

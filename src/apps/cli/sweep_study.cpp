@@ -40,7 +40,7 @@ namespace {
 // How many ranks the runs of a study on a list of hosts have, and where.
 
 bool sets_ranks(const std::vector<study::Assignment>& set) {
-  return std::ranges::find(set, "ranks", &study::Assignment::key) != set.end();
+  return std::ranges::contains(set, "ranks", &study::Assignment::key);
 }
 
 /// Gives each point one training rank per host, and its method's parameter servers in addition,
@@ -119,7 +119,7 @@ std::vector<std::string> keys_of(const study::Program& program) {
   std::vector<std::string> keys;
   for (const study::Run& run : program.runs)
     for (const study::Assignment& said : run.point.set)
-      if (std::ranges::find(keys, said.key) == keys.end()) keys.push_back(said.key);
+      if (!std::ranges::contains(keys, said.key)) keys.push_back(said.key);
   return keys;
 }
 
@@ -154,7 +154,7 @@ std::string refused_text(const study::Program& program) {
     if (!points.contains(point.refused)) reasons.push_back(point.refused);
     std::vector<std::string>& names = points[point.refused];
     const std::string name = study::spoken(point.set);
-    if (std::ranges::count(names, name) == 0) names.push_back(name);
+    if (!std::ranges::contains(names, name)) names.push_back(name);
   }
   for (const std::string& reason : reasons) {
     const std::vector<std::string>& names = points[reason];

@@ -232,7 +232,7 @@ std::size_t HostSet::identify(const Caller& caller, const Message& hello) const 
   if (const std::string given = text_at(hello, 2); !given.empty() || start_ == Start::launcher)
     return find([&](const std::string& name) { return name == given; });
   const std::size_t by_address = find([&](const std::string& name) {
-    return std::ranges::count(addresses_of(name), caller.address) > 0;
+    return std::ranges::contains(addresses_of(name), caller.address);
   });
   if (by_address != 0) return by_address;
   return find([&](const std::string& name) {

@@ -49,7 +49,7 @@ class HostedRun {
     const auto since = Clock::now();
     output_.show(placement() + '\n');
     for (std::size_t host = 0; host < hosts_used(); ++host) start_on(host);
-    while (std::ranges::count(ranks_, Rank::running, &Rank::state) > 0) {
+    while (std::ranges::contains(ranks_, Rank::running, &Rank::state)) {
       for (const Message& news : hosts_.news()) take(news);
       note_lost_hosts();
       end_ranks();

@@ -24,7 +24,7 @@ namespace {
 
 /// The options of choices all count for the result.
 bool changes_result(const experiment::Setting& setting) {
-  return setting.key.find('.') != std::string::npos || is(setting.key, experiment::Key::result);
+  return setting.key.contains('.') || is(setting.key, experiment::Key::result);
 }
 
 /// In the order of the keys, a line each.
@@ -52,7 +52,7 @@ bool only_another_split(const std::string& now, const std::vector<launch::Differ
     // The method that splits lacks this key.
     if (table == "compression") return each.here == "none" || each.there == "none";
     return table == "method" || table == then || table == now || table == "overlap" ||
-           std::ranges::count(methods::overlaps(), table, &methods::Overlap::name) > 0;
+           std::ranges::contains(methods::overlaps(), table, &methods::Overlap::name);
   });
 }
 

@@ -58,8 +58,7 @@ std::vector<char> separators_in(std::string_view line, const Layout& layout) {
   std::vector<std::pair<std::ptrdiff_t, char>> found;
   for (const char sign : {layout.separator, ',', ';', '\t', '|'})
     if (const auto count = std::ranges::count(line, sign);
-        count > 0 &&
-        std::ranges::find(found, sign, &std::pair<std::ptrdiff_t, char>::second) == found.end())
+        count > 0 && !std::ranges::contains(found, sign, &std::pair<std::ptrdiff_t, char>::second))
       found.emplace_back(-count, sign);
   std::ranges::stable_sort(found, {}, &std::pair<std::ptrdiff_t, char>::first);
   std::vector<char> signs;
@@ -71,7 +70,7 @@ std::vector<char> separators_in(std::string_view line, const Layout& layout) {
 bool is_head_of(const Head& head, const Layout& layout) {
   if (layout.is_head) return layout.is_head(head.names);
   return std::ranges::all_of(layout.columns, [&](const Column& column) {
-    return std::ranges::count(head.columns, column.name, &Column::name) > 0;
+    return std::ranges::contains(head.columns, column.name, &Column::name);
   });
 }
 
@@ -99,7 +98,7 @@ std::optional<Head> head_of(std::string_view text, const Layout& layout) {
         const auto known = std::ranges::find_if(
             layout.columns, [&](const Column& column) { return fits(column.name, name); });
         const bool listed = known != layout.columns.end();
-        if (listed && known->name.find('*') == std::string_view::npos)
+        if (listed && !known->name.contains('*'))
           name = known->name;
         else if (listed)
           std::ranges::transform(name, name.begin(), folded);

@@ -71,7 +71,7 @@ FormatUnit unit_of_format(std::string_view format) {
       at += general.size() - 1;
     else if (sign == ',')
       unit.divisor *= format.find_first_of("0#?", at) == at + 1 ? 1 : 1000;
-    else if (of_number.find(sign) == of_number.npos)
+    else if (!of_number.contains(sign))
       unit.name.push_back(sign);
   }
   unit.name = std::string(base::trimmed(unit.name));
@@ -99,7 +99,7 @@ bool sums_cells_above(std::string_view formula, std::size_t column, std::size_t 
     std::string_view cells = formula.substr(at + name.size());
     cells = cells.substr(0, cells.find(')'));
     cells.remove_prefix(cells.rfind(',') + 1);
-    if (cells.find('!') != cells.npos) continue;  // of another sheet
+    if (cells.contains('!')) continue;  // of another sheet
     // Excel's own row of totals: SUBTOTAL(109,Table1[energy]).
     if (cells.ends_with(']')) return at == 0 && name == "SUBTOTAL(";
     const CellRange range = cell_range(cells);

@@ -64,7 +64,7 @@ std::string clock_text(double days) {
 }  // namespace
 
 bool Workbook::is_one(std::string_view bytes) {
-  return bytes.starts_with("PK\x03\x04") && bytes.find("xl/workbook") != bytes.npos;
+  return bytes.starts_with("PK\x03\x04") && bytes.contains("xl/workbook");
 }
 
 Workbook::Workbook(std::string_view bytes, const std::string& file) : package_(bytes, file) {
@@ -122,8 +122,8 @@ void Workbook::read_styles() {
                          named[whole_number(attributes["numFmtId"])] =
                              unit_of_format(attributes["formatCode"].substr(0, longest));
                          formats[whole_number(attributes["numFmtId"])] =
-                             signs.find('%') != signs.npos   ? Shows::percentage
-                             : signs.find('[') != signs.npos ? Shows::duration
+                             signs.contains('%')   ? Shows::percentage
+                             : signs.contains('[') ? Shows::duration
                              : signs.find_first_of("ymdhs") != signs.npos && signs != "general"
                                  ? Shows::date
                                  : Shows::number;

@@ -100,8 +100,7 @@ TEST(Workbook, ATextThatLooksLikeANumberIsInQuotes) {
 
 TEST(Workbook, TheSheetWithTheTableIsRead) {
   const std::string bytes = packed(parts_of("<row r='1'><c r='A1' t='s'><v>0</v></c></row>"));
-  const Text text(bytes, "x.xlsx",
-                  [](std::string_view sheet) { return sheet.find("time") != sheet.npos; });
+  const Text text(bytes, "x.xlsx", [](std::string_view sheet) { return sheet.contains("time"); });
   EXPECT_EQ(text.view(), "time\n");
   EXPECT_EQ(text.place("x.xlsx"), "x.xlsx (sheet 'Log')");
   EXPECT_TRUE(text.notation({}).typed);

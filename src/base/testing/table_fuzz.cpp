@@ -20,7 +20,7 @@ constexpr tables::Column columns[] = {{"time", tables::Holds::seconds},
                                       {"name"},
                                       {"watts*", tables::Holds::number, "W"}};
 
-bool is_head(std::string_view line) { return line.find("time") != line.npos; }
+bool is_head(std::string_view line) { return line.contains("time"); }
 
 constexpr tables::Layout layout{.columns = columns, .is_head = is_head, .remark = '#'};
 

@@ -107,7 +107,7 @@ std::vector<NodeGpu> gpus_among(std::span<const Description> sources) {
     const std::string_view parent = kind_of_parent(source, sources);
     if (parent == "gpu" && !source.gpu) continue;
     std::vector<NodeGpu>& list = is_whole(parent) ? accelerators : gpus;
-    if (std::ranges::count(list, source.device, &NodeGpu::device) == 0)
+    if (!std::ranges::contains(list, source.device, &NodeGpu::device))
       list.push_back({source.device, source.gpu.value_or(GpuFacts())});
   }
   if (gpus.empty()) gpus = std::move(accelerators);

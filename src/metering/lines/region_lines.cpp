@@ -38,7 +38,7 @@ std::optional<Number> number(std::string_view text, int base = 10) {
 
 void add_text(std::vector<std::string>& texts, std::string_view text) {
   constexpr std::size_t most = 20;
-  if (texts.size() < most && std::ranges::count(texts, text) == 0) texts.emplace_back(text);
+  if (texts.size() < most && !std::ranges::contains(texts, text)) texts.emplace_back(text);
 }
 
 }  // namespace

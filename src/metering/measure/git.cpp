@@ -122,7 +122,7 @@ std::optional<std::vector<std::string>> Git::options_without_filters() {
   for (std::string entry; std::getline(entries, entry, '\0');) {
     const std::string key = entry.substr(0, entry.find('\n'));
     if (!key.starts_with("filter.")) continue;
-    if (key.find('=') != key.npos) return {};  // `-c` cannot name this key.
+    if (key.contains('=')) return {};  // `-c` cannot name this key.
     options.insert(options.end(), {"-c", key + "="});
   }
   return options;

@@ -149,7 +149,7 @@ void Intake::read_file(const path& name, File& file, bool is_last) {
   file.lines.run_time = now_;
   std::size_t used = file.lines.read(text, most_steps);
   file.outer.append(options_.outer_folder, name, std::string_view(text).substr(0, used));
-  if (std::ssize(text) == most && text.find('\n') == text.npos) {
+  if (std::ssize(text) == most && !text.contains('\n')) {
     ++file.lines.told.misread;
     used = text.size();
   }

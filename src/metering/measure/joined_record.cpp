@@ -558,7 +558,7 @@ std::optional<std::size_t> merged_parts_of(const store::Reader& record) {
   if (record.run().kind != store::Kind::measure) return {};
   const auto settings =
       record.contents().peek_settings(std::array<std::string_view, 2>{merged_parts_key, "nodes"});
-  if (std::ranges::count(settings, "merged", &store::Setting::origin) == 0) return {};
+  if (!std::ranges::contains(settings, "merged", &store::Setting::origin)) return {};
   const auto parts = store::number_in<std::size_t>(settings, merged_parts_key);
   return parts ? parts : record.rows<store::Node>().size();
 }

@@ -21,7 +21,7 @@ bool has_capability(const std::filesystem::path& proc, std::string_view set,
 bool is_confined(const std::filesystem::path& proc) {
   // The machine's own user namespace maps all 2^32 - 1 users (user_namespaces(7)).
   const std::string users = base::text_if_any(proc / "self/uid_map");
-  if (!users.empty() && users.find("4294967295") == std::string::npos) return true;
+  if (!users.empty() && !users.contains("4294967295")) return true;
   std::error_code no_proc;
   return std::filesystem::exists(proc / "self/status", no_proc) &&
          !has_capability(proc, "CapBnd", Capability::sys_admin);

@@ -46,7 +46,7 @@ void GpuProcesses::add_mps_clients(NvmlDevice device, std::vector<NvmlProcess>& 
   const auto answer = library_->process_list(device, NvmlProcesses::mps_clients);
   if (const auto* clients = std::get_if<0>(&answer))
     for (const NvmlProcess& client : *clients)
-      if (std::ranges::count(list, client.id, &NvmlProcess::id) == 0) list.push_back(client);
+      if (!std::ranges::contains(list, client.id, &NvmlProcess::id)) list.push_back(client);
 }
 
 /// A rank that touches CUDA before it chooses its GPU leaves a context on GPU 0, which takes some

@@ -164,8 +164,7 @@ std::vector<Candidate> readable(std::vector<Zone> zones, Opened& opened) {
 std::string_view package_of(std::string_view name) { return name.substr(0, name.find("-die-")); }
 
 bool names_die(const Candidate& candidate) {
-  return candidate.zone.domain == Domain::package &&
-         candidate.zone.name.find("-die-") != std::string::npos;
+  return candidate.zone.domain == Domain::package && candidate.zone.name.contains("-die-");
 }
 
 /// Two dies of a package with one counter for both, as some AMD processors have. Counters of perf
@@ -211,7 +210,7 @@ void drop_orphans(std::vector<Candidate>& candidates, Opened& opened) {
   for (const Candidate& candidate : candidates) ids.push_back(candidate.zone.id);
   std::erase_if(candidates, [&](const Candidate& candidate) {
     const bool orphan =
-        !must_move(candidate) && std::ranges::count(ids, candidate.zone.parent.value_or("")) == 0;
+        !must_move(candidate) && !std::ranges::contains(ids, candidate.zone.parent.value_or(""));
     if (orphan)
       opened.unavailable.push_back({.what = titled(candidate.zone),
                                     .reason = "a part of a package that cannot be read",

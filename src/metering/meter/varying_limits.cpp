@@ -129,7 +129,7 @@ std::vector<std::size_t> VaryingLimits::find_job() {
 void VaryingLimits::use(const std::vector<std::size_t>& places) {
   std::set<unsigned> used;
   for (std::size_t place = 0; Watched& one : watched_) {
-    one.is_used = std::ranges::count(places, place++) > 0;
+    one.is_used = std::ranges::contains(places, place++);
     if (one.is_used) used.insert(one.gpu.index);
   }
   const LockedFile lock = limits_.lock_folder();

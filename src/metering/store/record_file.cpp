@@ -39,9 +39,7 @@ bool has_columns(const Database& database, std::string_view table_name,
   column.bind(0, table_name);
   std::vector<std::string> names;
   while (column.next()) column.read(0, names.emplace_back());
-  const auto is_there = [&](std::string_view name) {
-    return std::ranges::find(names, name) != names.end();
-  };
+  const auto is_there = [&](std::string_view name) { return std::ranges::contains(names, name); };
   return std::ranges::all_of(columns, is_there);
 }
 

@@ -40,7 +40,7 @@ Stage::Numbers Stage::Numbers::of(const std::vector<int>& ascending) {
 }
 
 bool Stage::Numbers::contains(int number) const {
-  return only.empty() ? number >= first && number <= last : std::ranges::count(only, number) > 0;
+  return only.empty() ? number >= first && number <= last : std::ranges::contains(only, number);
 }
 
 std::string Stage::Numbers::text() const {

@@ -24,7 +24,7 @@ std::optional<energy::GpuFacts> gpu_facts_in_covers(const Source& source) {
   const std::string& covers = source.covers;
   const std::size_t name = source.device.size() + 1, close = covers.find("), ");
   const std::size_t open = covers.rfind(" (", close);
-  const auto mentions = [&](std::string_view text) { return covers.find(text) != covers.npos; };
+  const auto mentions = [&](std::string_view text) { return covers.contains(text); };
   if (!covers.starts_with(source.device + ' ') || close == covers.npos || open == covers.npos)
     return {};
   energy::GpuFacts facts;
@@ -39,8 +39,7 @@ std::optional<energy::GpuFacts> gpu_facts_in_covers(const Source& source) {
 /// Returns the module or first die whose sensor includes a GPU.
 std::string shared_sensor_in_covers(const Source& gpu, std::span<const Source> sources) {
   const auto is_later_die = [](const Source& source) {
-    return source.covers.find("), second die of") != std::string::npos ||
-           source.covers.find("), partition of") != std::string::npos;
+    return source.covers.contains("), second die of") || source.covers.contains("), partition of");
   };
   std::string first_die;
   for (const Source& source : sources) {
@@ -80,7 +79,7 @@ std::optional<NoteFact> fact_in_text(const Note& note) {
   if (take("--save-energy has stopped")) return NoteFact{Topic::saving_stopped};
   if (note.severity == Severity::error && take("failed: ")) return NoteFact{Topic::failure};
   // The number of a task may come first.
-  if (text.find("the power cap may not have held: ") != text.npos) return NoteFact{Topic::cap_lost};
+  if (text.contains("the power cap may not have held: ")) return NoteFact{Topic::cap_lost};
   return {};
 }
 

@@ -27,7 +27,7 @@ inline std::vector<std::filesystem::path> running_threads() {
 inline std::vector<std::filesystem::path> threads_since(
     const std::vector<std::filesystem::path>& before) {
   std::vector<std::filesystem::path> fresh = running_threads();
-  std::erase_if(fresh, [&](const auto& thread) { return std::ranges::count(before, thread) > 0; });
+  std::erase_if(fresh, [&](const auto& thread) { return std::ranges::contains(before, thread); });
   return fresh;
 }
 

@@ -146,7 +146,7 @@ std::string Setup::options() const {
   for (const base::Option& option : method.options) {
     const std::string value = base::written(settings.entries().find(option.name)->second.value);
     const auto own = method.own_options();
-    if (value != option.fallback || std::ranges::count(own, option.name, &base::Option::name) > 0)
+    if (value != option.fallback || std::ranges::contains(own, option.name, &base::Option::name))
       text += fmt::format("{}{}={}", text.empty() ? "" : ", ", option.name, value);
   }
   return text;
@@ -182,24 +182,23 @@ void Setup::adopt_options(const base::Archive& stored) {
 }
 
 parajoule_traits Setup::traits() const {
-  parajoule_traits traits{
-      .answers = answers(),
-      .own_pace = stated.pace == methods::Pace::own,
-      .counts_samples = stated.pace == methods::Pace::common,
-      .servers = servers,
-      .servers_update = stated.serving == methods::Serving::updates,
-      .server = -1,
-      .fences = stated.fences,
-      .needs_rates =
-          std::ranges::count(stated.needs, methods::Need::Kind::rates, &methods::Need::kind) > 0,
-      .gradients_only = stated.gradients_only,
-      .reads_no_weights =
-          stated.gradients_only ||
-          (method.offers("compression") && method.traits(method.defaults()).gradients_only),
-      .scratch_gradients = stated.scratch_gradients,
-      .outer_optimizer = stated.outer_optimizer,
-      .own_gradients = !model.has_gradients,
-      .period = methods::period_of(stated, settings)};
+  parajoule_traits traits{.answers = answers(),
+                          .own_pace = stated.pace == methods::Pace::own,
+                          .counts_samples = stated.pace == methods::Pace::common,
+                          .servers = servers,
+                          .servers_update = stated.serving == methods::Serving::updates,
+                          .server = -1,
+                          .fences = stated.fences,
+                          .needs_rates = std::ranges::contains(
+                              stated.needs, methods::Need::Kind::rates, &methods::Need::kind),
+                          .gradients_only = stated.gradients_only,
+                          .reads_no_weights = stated.gradients_only ||
+                                              (method.offers("compression") &&
+                                               method.traits(method.defaults()).gradients_only),
+                          .scratch_gradients = stated.scratch_gradients,
+                          .outer_optimizer = stated.outer_optimizer,
+                          .own_gradients = !model.has_gradients,
+                          .period = methods::period_of(stated, settings)};
   for (int server = 0; server < servers; ++server)
     if (process_of(trainers + server) == place.rank) traits.server = server;
   return traits;

@@ -222,7 +222,7 @@ std::unique_ptr<Communicator> Group::group(std::span<const int> ranks) {
     check_member(member, "a group is made of");
     world.push_back(topology_->rank_of(member));
   }
-  if (std::ranges::find(ranks, own_) == ranks.end())
+  if (!std::ranges::contains(ranks, own_))
     base::ensure(false, fmt::format("rank {} makes only groups that it belongs to", own_));
   return std::unique_ptr<Communicator>(new Group(board_, std::move(world), family_));
 }

@@ -61,7 +61,7 @@ std::vector<bool> frozen_by(std::span<const std::string> patterns,
     for (std::size_t i = 0; i < parameters.size(); ++i)
       if (matches(parameters[i])) frozen[i] = pattern == given;
   }
-  if (patterns.empty() || std::ranges::count(frozen, !frozen.front()) > 0) return frozen;
+  if (patterns.empty() || std::ranges::contains(frozen, !frozen.front())) return frozen;
   const std::string& last = parameters.back();
   throw base::Error(
       base::Fault::usage,

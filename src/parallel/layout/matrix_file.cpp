@@ -44,7 +44,7 @@ std::vector<std::string> parted(const std::string& line, std::string_view separa
 
 std::vector<std::string> words_in(const std::string& line, int ranks) {
   std::vector<std::string> words = parted(line, " \t\r;\"");
-  if (line.find('"') != std::string::npos) std::erase(words, ",");
+  if (line.contains('"')) std::erase(words, ",");
   const auto is_separator = [](const std::string& word) {
     return word.front() == ',' || word.back() == ',';
   };

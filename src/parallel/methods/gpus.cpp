@@ -5,7 +5,7 @@
 namespace parajoule::methods {
 
 GpuRoute gpu_route(const Traits& traits) {
-  const bool polls = std::ranges::count(traits.needs, Need::Kind::polling, &Need::kind) > 0;
+  const bool polls = std::ranges::contains(traits.needs, Need::Kind::polling, &Need::kind);
   if (traits.serving != Serving::none || traits.pace == Pace::own || polls) return GpuRoute::host;
   return traits.services ? GpuRoute::nccl_collectives : GpuRoute::nccl;
 }

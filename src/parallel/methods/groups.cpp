@@ -202,7 +202,7 @@ std::string note_on_shards(const Entry& method, const Settings& settings) {
 }
 
 bool has_own_group_size(const Entry& method) {
-  return std::ranges::count(method.options, "group_size", &base::Option::name) > 0;
+  return std::ranges::contains(method.options, "group_size", &base::Option::name);
 }
 
 void check_group_size(const Entry& method, const Settings& settings, int group_size, int ranks) {

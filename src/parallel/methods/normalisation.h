@@ -21,7 +21,7 @@ inline std::int64_t least_samples_of_pass(const layout::Layout& model) {
     if (block.shape.size() == 3)
       least = std::max(least, (least_normalised_values - 1) / block.shape[1] / block.shape[2] + 1);
   const auto kind = &layout::Parameter::kind;
-  return std::ranges::count(model.parameters, layout::Kind::normalisation, kind) > 0 ? least : 1;
+  return std::ranges::contains(model.parameters, layout::Kind::normalisation, kind) ? least : 1;
 }
 
 }  // namespace parajoule::methods

@@ -148,7 +148,7 @@ class Search {
       for (const Policy policy :
            {Policy::append_first, Policy::fresh_first, Policy::scatter_first}) {
         Devices devices = place(policy, all_, state.free, replicas);
-        if (std::ranges::count(tried, devices) > 0) continue;
+        if (std::ranges::contains(tried, devices)) continue;
         split(state, tried.emplace_back(std::move(devices)), ends, next);
       }
     }

@@ -81,7 +81,7 @@ std::vector<std::vector<Stage>> every_placement(const Cluster& cluster, std::siz
             {{s * blocks / count, (s + 1) * blocks / count}, cluster.consecutive(0, 0)});
       for (std::size_t rank = 0, rest = code; int(rank) < cluster.devices; ++rank, rest /= count)
         ++plan.stages[rest % count].devices[rank / std::size_t(cluster.per_node)];
-      if (std::ranges::count(plan.stages, 0, &Stage::replicas) == 0 &&
+      if (!std::ranges::contains(plan.stages, 0, &Stage::replicas) &&
           seen.insert(plan.placement()).second &&
           (cluster.per_node > 1 || std::ranges::is_sorted(plan.placement())))
         all.push_back(plan.stages);

@@ -52,7 +52,7 @@ inline bool is_word_option(std::string_view key) {
       {"background", "ending", "field", "folder", "ground_truth", "orientation", "path", "training",
        "training_labels", "training_pictures", "type", "validation", "validation_labels",
        "validation_pictures"});
-  return std::ranges::find(keys, key) != keys.end();
+  return std::ranges::contains(keys, key);
 }
 
 /// So many of `count` samples are `fraction` of them, rounded down; a fraction that only its binary

@@ -80,7 +80,7 @@ const Guess* guess(std::string_view word) {
   return found == guesses.end() ? nullptr : &*found;
 }
 
-bool is_device(std::string_view word) { return std::ranges::find(devices, word) != devices.end(); }
+bool is_device(std::string_view word) { return std::ranges::contains(devices, word); }
 
 }  // namespace
 
@@ -100,7 +100,7 @@ std::string as_setting(std::string_view option) {
   const Guess* const meant = guess(word);
   if (!meant && !key_of(word)) return "";
   const std::string_view value =
-      option.find('=') == option.npos ? "VALUE" : option.substr(option.find('=') + 1);
+      !option.contains('=') ? "VALUE" : option.substr(option.find('=') + 1);
   std::string set = fmt::format("; write --set {}={}", meant ? meant->key : word, value);
   if (!meant || meant->or_key.empty()) return set;
   return fmt::format("{} or --set {}={}", set, meant->or_key, value);

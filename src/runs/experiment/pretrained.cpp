@@ -127,8 +127,8 @@ class ImpliedOptions {
   void timm(const json& whole) {
     const ModelConfig config(whole, "{}", file_);
     const std::string name = config["architecture"];
-    if (std::ranges::find(resnets, name, &ResNetDepths::model) == resnets.end() &&
-        name != "vgg11" && name != "vgg16" && name != "vgg19")
+    if (!std::ranges::contains(resnets, name, &ResNetDepths::model) && name != "vgg11" &&
+        name != "vgg16" && name != "vgg19")
       config.refuse_value("architecture", "resnet18, 34, 50, 101 or 152, or vgg11, 16 or 19");
     for (const json* keys : {&whole, &config["model_args"]})
       require_defaults({*keys, "{}", file_}, R"({"global_pool": "avg", "output_stride": 32,

@@ -101,7 +101,7 @@ std::span<const Alternative> simulated_tables() {
 }
 
 bool is_simulated_table(std::string_view name) {
-  return std::ranges::count(simulated_tables(), name, &Alternative::name) > 0;
+  return std::ranges::contains(simulated_tables(), name, &Alternative::name);
 }
 
 }  // namespace parajoule::experiment

@@ -67,7 +67,7 @@ GivenHosts given_hosts(const std::vector<std::string>& arguments) {
   SeenHosts hosts;
   for (const std::string& word : arguments) {
     std::error_code none;
-    if (word.find('/') != word.npos || word.ends_with(".txt") ||
+    if (word.contains('/') || word.ends_with(".txt") ||
         std::filesystem::is_regular_file(word, none))
       add_host_file(word, hosts);
     else

@@ -58,7 +58,7 @@ bool FullScreen::wait(base::Seconds time) {
   if (poll(files.data(), files.size(), int(1000 * time.count())) <= 0) return true;
   if (files[0].revents == 0) {
     std::string keys(64, '\0');
-    return read(STDIN_FILENO, keys.data(), keys.size()) > 0 && keys.find('q') == keys.npos;
+    return read(STDIN_FILENO, keys.data(), keys.size()) > 0 && !keys.contains('q');
   }
   signalfd_siginfo signal{};
   if (read(signals_, &signal, sizeof signal) <= 0) return false;

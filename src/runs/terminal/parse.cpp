@@ -24,7 +24,7 @@ std::optional<double> clock_seconds(std::string_view text) {
       {{"-", 86400}, {":", 3600}, {":", 60}, {"", 1}}};
   double seconds = 0;
   for (const auto& [behind, unit] : fields) {
-    if (behind == "-" && text.find('-') == text.npos) continue;
+    if (behind == "-" && !text.contains('-')) continue;
     const auto number = number_and_rest<std::uint16_t>(text);
     if (!number || number->second.substr(0, 1) != behind) return {};
     if (unit < 3600 && number->first >= 60) return {};

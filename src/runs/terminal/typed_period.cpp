@@ -48,7 +48,7 @@ std::string_view unit_behind_number(std::string_view text) {
 
 std::optional<TypedPeriod> time_ago(std::string_view text, sys_seconds now) {
   const std::string_view unit = unit_behind_number(text);
-  if (unit.empty() || unit == "m" || text.find(':') != text.npos) return {};
+  if (unit.empty() || unit == "m" || text.contains(':')) return {};
   const bool is_in_weeks = std::string_view("weeks").starts_with(unit);
   const auto time =
       is_in_weeks ? parse_duration(fmt::format("{}d", 7 * *base::leading_number<double>(text)))

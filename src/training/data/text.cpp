@@ -159,7 +159,7 @@ TokenFile text_file(const std::filesystem::path& path, const std::string& field)
   const std::string head = file.text(0, head_bytes);
   if (head.starts_with("\xff\xfe") || head.starts_with("\xfe\xff"))
     data::refuse(path, "is UTF-16; convert it with `iconv -f UTF-16 -t UTF-8`");
-  if (head.find('\0') != head.npos)
+  if (head.contains('\0'))
     data::refuse(
         path,
         "has zero bytes, so it is not UTF-8 text; choose a folder's files with text.ending, "

@@ -93,7 +93,7 @@ at::Tensor Chain::backward(int block, const at::Tensor& gradient, std::vector<st
   for (std::size_t i = 0; i < link.landings.size(); ++i) {
     if (link.landings[i]->landed()) continue;
     const std::string& name = layout_.parameters[link.parameters.begin + i].name;
-    if (std::ranges::count(net_.body().unused(), name) == 0) missing.push_back(name);
+    if (!std::ranges::contains(net_.body().unused(), name)) missing.push_back(name);
   }
   return input.grad();
 }

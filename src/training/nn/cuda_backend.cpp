@@ -61,7 +61,7 @@ void drop_warnings_of_a_lost_gpu() {
   struct Filter final : c10::WarningHandler {
     void process(const c10::Warning& warning) override {
       const std::string& text = warning.msg();
-      if (text.find("CUDA error: ") == text.npos && !text.starts_with("CUDA warning: "))
+      if (!text.contains("CUDA error: ") && !text.starts_with("CUDA warning: "))
         WarningHandler::process(warning);
     }
   };

@@ -249,7 +249,7 @@ void explaining_gpu_errors(const experiment::Experiment& experiment,
     work();
   } catch (const c10::Error& error) {
     const std::string line = error.msg().substr(0, error.msg().find('\n'));
-    const auto has = [&](const char* words) { return line.find(words) != std::string::npos; };
+    const auto has = [&](const char* words) { return line.contains(words); };
     if (has("CUDA out of memory") || has("_ALLOC_FAILED"))
       throw base::Error(
           base::Fault::environment,

@@ -40,10 +40,9 @@ TEST_F(InGroups, SayThatFourBitsDependOnTheShards) {
     return run(made, 2 * size);
   };
   const auto says_so = [](const Result& result) {
-    return std::ranges::count_if(store::Reader(result.outcome.record).rows<store::Note>(),
-                                 [](const store::Note& note) {
-                                   return note.text.find("number of shards") != std::string::npos;
-                                 });
+    return std::ranges::count_if(
+        store::Reader(result.outcome.record).rows<store::Note>(),
+        [](const store::Note& note) { return note.text.contains("number of shards"); });
   };
   const Result pairs = trained("four_bits", 2), single = trained("four_bits", 1);
   EXPECT_GT(largest_difference(pairs.weights, single.weights), 1e-9);

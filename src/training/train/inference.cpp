@@ -347,7 +347,7 @@ std::vector<Classified> classify(Inference inference,
 
 std::vector<std::int64_t> token_numbers(std::string prompt) {
   constexpr std::string_view of_lists = "[,]";
-  std::ranges::replace_if(prompt, [&](char c) { return of_lists.find(c) != of_lists.npos; }, ' ');
+  std::ranges::replace_if(prompt, [&](char c) { return of_lists.contains(c); }, ' ');
   std::vector<std::int64_t> tokens;
   std::istringstream words(prompt);
   for (std::string word; words >> word;) {

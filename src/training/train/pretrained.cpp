@@ -57,8 +57,8 @@ std::string unwrapped(const std::string& name) {
       std::to_array<std::string_view>({"model", "timm_model", "transformer", "resnet"});
   std::vector<std::string> kept;
   for (const std::string& word : words_of(name))
-    if (std::ranges::count(wrappers, word) == 0 &&
-        (!kept.empty() || std::ranges::count(holders, word) == 0))
+    if (!std::ranges::contains(wrappers, word) &&
+        (!kept.empty() || !std::ranges::contains(holders, word)))
       kept.push_back(word);
   return fmt::to_string(fmt::join(kept, "."));
 }

@@ -32,7 +32,7 @@ std::string take_text(base::Archive& archive, const std::string& name) {
 base::SettingTexts options_in(const std::string& text) {
   std::set<std::string> names;
   for (const auto& [key, value] : base::defaults_of_version_1())
-    if (key.find('.') != std::string::npos || key == "overlap" || key == "compression")
+    if (key.contains('.') || key == "overlap" || key == "compression")
       names.insert(base::key_of_version_1(key.substr(key.find('.') + 1)));
   base::SettingTexts options;
   std::size_t end = text.size();

@@ -156,7 +156,7 @@ std::vector<sys_seconds> valid_times(const NetcdfFile& file, const TimeAxes& axe
 enum class Axis { time, level, latitude, longitude, ahead, version, other };
 
 bool one_of(std::string_view word, std::initializer_list<std::string_view> words) {
-  return std::ranges::find(words, word) != words.end();
+  return std::ranges::contains(words, word);
 }
 
 /// Units decide; names only where there is none.
@@ -174,7 +174,7 @@ Axis axis_of(const std::string& name, const std::string& unit, const std::string
   if (one_of(called, {"lon", "longitude"})) return Axis::longitude;
   if (one_of(called, {"level", "lev", "plev", "pressure_level", "isobaricinhpa", "height"}))
     return Axis::level;
-  return called.find("time") != called.npos ? Axis::time : Axis::other;
+  return called.contains("time") ? Axis::time : Axis::other;
 }
 
 struct Dimension {
@@ -228,7 +228,7 @@ class Packing {
     std::int64_t missing = 0;
     for (std::size_t i = 0; i < stored.size(); ++i) {
       const double value = stored[i] < 0 ? stored[i] + wraps_at_ : stored[i];
-      const bool marked = std::ranges::find(missing_, value) != missing_.end() ||
+      const bool marked = std::ranges::contains(missing_, value) ||
                           (marked_by_nan_ && std::isnan(value)) || value < least_ || value > most_;
       out[i] = marked ? std::numeric_limits<float>::quiet_NaN() : float(value * scale_ + offset_);
       missing += marked ? 1 : 0;

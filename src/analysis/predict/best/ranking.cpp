@@ -56,7 +56,7 @@ class Ranker {
   bool tight() const { return !result_.plain || !fits(*result_.plain); }
   double cost(const Row& row) const { return row.cost(question_.by_energy); }
   void exclude(methods::Family family, const std::string& reason) {
-    if (std::ranges::count(refusals_, family, &Refusal::family) == 0)
+    if (!std::ranges::contains(refusals_, family, &Refusal::family))
       refusals_.push_back({family, reason});
   }
   std::string no_chain() const { return "the model is no chain of blocks: " + profile_.no_chain; }

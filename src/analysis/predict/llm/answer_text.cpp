@@ -177,7 +177,7 @@ std::string legend(const std::vector<Prediction>& rows) {
           [](const Layout& layout) { return layout.zero > 0 && layout.replicas() > 1; });
   if (!rows.empty() && rows.front().fit == Fit::yes)
     terms.emplace_back("fits: the tensors do, but real runs often reserve more");
-  if (std::ranges::count(rows, Fit::tight, &Prediction::fit) > 0)
+  if (std::ranges::contains(rows, Fit::tight, &Prediction::fit))
     terms.emplace_back("tight: may run out of memory");
   return terms.empty() ? "" : fmt::format("{}. ", fmt::join(terms, "; "));
 }

@@ -126,7 +126,7 @@ std::string shape_name(std::string_view name) {
   for (const char separator : {'_', ' '}) std::ranges::replace(lowered, separator, '-');
   std::istringstream words(lowered);
   for (std::string word; std::getline(words, word, '-');) {
-    if (std::ranges::count(ignored, word) > 0) continue;
+    if (std::ranges::contains(ignored, word)) continue;
     if (!shape.empty() && is_digit(shape.back()) && is_digit(word.front())) shape += '-';
     shape += word;
   }
@@ -140,7 +140,7 @@ std::vector<std::string_view> names_near(std::string_view wanted,
   std::vector<std::string_view> found;
   if (wanted.empty()) return found;
   for (const std::string_view name : names)
-    if (name.find(wanted) != name.npos || wanted.find(name) != name.npos) found.push_back(name);
+    if (name.contains(wanted) || wanted.contains(name)) found.push_back(name);
   if (!found.empty()) return found;
   while (found.size() < 3) {
     const auto name = base::nearest(wanted, names);

@@ -27,7 +27,7 @@ std::vector<std::string> assignments_in(const std::vector<std::string>& lists) {
     for (bool first = true; !list.empty(); first = false) {
       const std::string_view item = list.substr(0, list.find(','));
       list.remove_prefix(std::min(list.size(), item.size() + 1));
-      if (first || item.find('=') != item.npos)
+      if (first || item.contains('='))
         all.emplace_back(item);
       else
         all.back() += fmt::format(",{}", item);

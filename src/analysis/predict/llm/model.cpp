@@ -76,7 +76,7 @@ void remark_on_parts(Model& model, const Family& family, const Config& config) {
   if (family.mixers == Family::Mixers::indexed)
     model.remarks.emplace_back(
         "Sparse attention is planned as full attention, without the indexer's scores.");
-  if (std::ranges::count(model.mixers, Mixer::Kind::recurrent, &Mixer::kind) > 0)
+  if (std::ranges::contains(model.mixers, Mixer::Kind::recurrent, &Mixer::kind))
     model.remarks.push_back(fmt::format(
         "Unchecked: no run with linear attention or Mamba was compared. The plan assumes the "
         "kernels of {}; without them, training needs far more time and memory.",

@@ -49,7 +49,7 @@ std::string python(const KnownModel& model) {
 }
 
 bool is_one_of(const Model& model, std::initializer_list<std::string_view> types) {
-  return std::ranges::count(types, model.family) > 0;
+  return std::ranges::contains(types, model.family);
 }
 
 /// The program splits a model by the names of its modules, which it knows for these types.
@@ -61,13 +61,13 @@ bool has_known_modules(const Model& model) {
 
 std::string_view why_not_this_model(const Setup& setup) {
   const Model& model = setup.model;
-  if (model.family.find("_vl") != std::string::npos || model.family == "kimi_k2")
+  if (model.family.contains("_vl") || model.family == "kimi_k2")
     return "this model_type, of which Transformers builds no language model alone";
   if (is_one_of(model, {"deepseek_v32", "glm_moe_dsa"}))
     return "a loss for the indexer of attention";
   if (model.family == "llama4_text") return "sparse routing for Llama 4";
   if (model.family == "nemotron_h" &&
-      std::ranges::count(setup.training.lora_targets, "out_proj") > 0)
+      std::ranges::contains(setup.training.lora_targets, "out_proj"))
     return "LoRA on Mamba's out_proj, which PEFT refuses";
   if (setup.training.flash() && is_one_of(model, {"mpt", "gemma2", "gpt_oss"}))
     return "flash attention for this architecture, which needs --set=attention=plain";

@@ -29,7 +29,7 @@ void set_network(hardware::Machine& machine, const std::string& text) {
   // The share of an adapter's rate that carries data is derived from the installed machines.
   constexpr double payload_share = 0.94, gigabit = payload_share * 1e9 / 8;
   constexpr base::Seconds assumed_latency{50e-6};
-  const double by_case = text.find('B') == std::string::npos ? gigabit : 1e9;
+  const double by_case = !text.contains('B') ? gigabit : 1e9;
   const auto rate = amount_in(text, {{"gbit", gigabit},
                                      {"gbit/s", gigabit},
                                      {"mbit", gigabit / 1000},

@@ -339,7 +339,7 @@ class Search {
     sort();
     if (rows.size() > most_kinds) rows.resize(most_kinds);
     for (const std::optional<Prediction>& row : {roomy_, written_})
-      if (row && std::ranges::count(rows, row->layout, &Prediction::layout) == 0)
+      if (row && !std::ranges::contains(rows, row->layout, &Prediction::layout))
         rows.push_back(*row);
     sort();
     const Prediction& simplest = *simplest_within(acceptable_cost(cost(rows.front()))).second;

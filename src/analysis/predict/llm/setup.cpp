@@ -70,7 +70,7 @@ std::string choice_named(const base::Option& key, std::string_view text) {
       {"ulysses", "alltoall"}};
   std::string word = base::lower_case(text);
   if (synonyms.contains(word)) word = synonyms.at(word);
-  return std::ranges::count(key.choices, word) > 0 ? word : std::string(text);
+  return std::ranges::contains(key.choices, word) ? word : std::string(text);
 }
 
 std::vector<std::string> words_in(std::string list) {
@@ -88,12 +88,12 @@ std::vector<std::string> targets_in(const Model& model, const std::string& list)
   std::vector<std::string_view> known;
   for (const Linear& linear : model.linears)
     if (linear.role != Linear::Role::router && !(list == "dense" && linear.of_experts()) &&
-        std::ranges::count(known, linear.name) == 0)
+        !std::ranges::contains(known, linear.name))
       known.push_back(linear.name);
   if (list == "all" || list == "all-linear" || list == "dense") return {known.begin(), known.end()};
   std::vector<std::string> targets = words_in(list);
   for (const std::string& word : targets)
-    if (std::ranges::count(known, word) == 0)
+    if (!std::ranges::contains(known, word))
       refuse("lora_targets: {} has no layer {}{}", model.name, base::shown(word),
              base::hint(word, known));
   if (targets.empty()) refuse("lora_targets: give all, or some of {}", fmt::join(known, ", "));
@@ -237,7 +237,7 @@ void check_layout(const Model& model, const Training& training, const Layout& la
 
 bool Training::adapts(const Linear& linear) const {
   return lora_rank > 0 && (lora_on_experts || !linear.routed) &&
-         std::ranges::count(lora_targets, linear.name) > 0;
+         std::ranges::contains(lora_targets, linear.name);
 }
 
 bool Setup::plain_ddp() const {
@@ -320,7 +320,7 @@ Offload offload_in(std::string_view list) {
   Offload offload;
   if (words.size() == 1 && words[0] == "none") return offload;
   for (const std::string& word : words) {
-    if (word != "all" && std::ranges::count(offloaded_parts, word, &OffloadedPart::first) == 0)
+    if (word != "all" && !std::ranges::contains(offloaded_parts, word, &OffloadedPart::first))
       refuse("offload = {}: give none, all, or some of {}", base::shown(list),
              list_of(offload_in("all")));
     for (const auto& [name, member] : offloaded_parts)

@@ -133,7 +133,7 @@ std::string undecided_text(const Answer& answer) {
 std::string unlisted_text(const Answer& answer) {
   std::string names;
   for (std::size_t method = 0; method < answer.known.methods.size(); ++method)
-    if (std::ranges::count(answer.table, method, &Choice::method) == 0)
+    if (!std::ranges::contains(answer.table, method, &Choice::method))
       names += (names.empty() ? "" : "; ") + terminal::shown(answer.known.methods[method].name);
   return names.empty() ? names : "Also compared, but not in the table: " + names + ".";
 }

@@ -60,13 +60,13 @@ std::int64_t count(const tables::Cells& row, const std::string& column, std::int
 bool resembles(const std::string& name, std::string_view known) {
   const std::string plain = fmt::format("{}", fmt::join(tables::words_of(name), "_"));
   if (known == "nodes") return plain.ends_with(known) || plain == "node_count";
-  return known.find('_') != known.npos && plain.size() > std::string_view("start").size() &&
+  return known.contains('_') && plain.size() > std::string_view("start").size() &&
          (known.starts_with(plain) || plain.starts_with(known));
 }
 
 void check_names(const std::vector<std::string>& names, const std::string& file) {
   for (const tables::Column& known : pilot_columns::all) {
-    if (std::ranges::count(names, known.name) > 0) continue;
+    if (std::ranges::contains(names, known.name)) continue;
     for (const std::string& name : names)
       if (resembles(name, known.name))
         throw base::Error(
@@ -83,7 +83,7 @@ bool may_differ(const std::string& column, std::string cell) {
   const std::vector<std::string> words = tables::words_of(column);
   std::ranges::replace(cell, ',', '.');
   return std::ranges::find_first_of(words, labels) != words.end() ||
-         (cell.find('.') != cell.npos && tables::is_plain(cell));
+         (cell.contains('.') && tables::is_plain(cell));
 }
 
 /// Rows with the same setup are averaged as repeats, so no unknown column may tell them apart.
@@ -167,7 +167,7 @@ Pilot pilot_in(const tables::Cells& row) {
   if (const std::string* method = row.text("method")) pilot.method = *method;
   if (const std::string* machine = row.text("machine")) pilot.machine = *machine;
   for (const auto& [name, text] : row.texts)
-    if (!name.empty() && std::ranges::count(pilot_columns::all, name, &tables::Column::name) == 0)
+    if (!name.empty() && !std::ranges::contains(pilot_columns::all, name, &tables::Column::name))
       pilot.unread_columns.push_back(name);
   if (!row.text("step_seconds") && row.number("local_batch_size").value_or(0) == 0) {
     pilot.waiting[energy::Label::measured] = base::Watts{row.positive("node_watts")};

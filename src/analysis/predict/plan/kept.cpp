@@ -92,7 +92,7 @@ std::vector<std::string> left_to_do(const Answer& answer, std::size_t row) {
   else if (choice.setup.cap)
     lines.push_back(fmt::format("devices limited to {0} W: nvidia-smi -pl {0}", *choice.setup.cap));
   // A table has only the name of a method, and options only as a part of that.
-  const bool options = method.name.find(',') != std::string::npos;
+  const bool options = method.name.contains(',');
   if (!method.name.empty() && method.settings.size() < (options ? 2 : 1))
     lines.push_back(fmt::format("the method '{}' of the table: set it in the experiment",
                                 base::shown(method.name)));

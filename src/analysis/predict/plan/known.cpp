@@ -213,7 +213,7 @@ Unknown of_servers(const std::string& method) {
 }
 
 bool among(const std::vector<std::string>& methods, const Pilot& pilot) {
-  return std::ranges::find(methods, method_name(pilot.method), method_name) != methods.end();
+  return std::ranges::contains(methods, method_name(pilot.method), method_name);
 }
 
 /// Why a pilot run says nothing of the experiment; none: it does.

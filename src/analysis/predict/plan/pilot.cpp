@@ -188,7 +188,7 @@ bool is_count(std::string_view word) {
 bool is_batch_option(std::string option) {
   std::erase_if(option, [](char sign) { return sign == '-' || sign == '_'; });
   for (const char* other : {"val", "test"})
-    if (option.find(other) != option.npos) return false;
+    if (option.contains(other)) return false;
   return option.ends_with("batchsize") || option.ends_with("batch") || option == "b" ||
          option == "bs";
 }
@@ -206,7 +206,7 @@ std::vector<std::string> without_launcher(std::vector<std::string> words) {
 /// A short run is often ended by `timeout`, Ctrl-C or `kill`.
 bool ended_on_purpose(int status) {
   constexpr std::array on_purpose = {0, 124, 130, 143};
-  return std::ranges::find(on_purpose, status) != on_purpose.end();
+  return std::ranges::contains(on_purpose, status);
 }
 
 std::optional<std::string> place_program(const run::Training& training, Pilot& pilot) {
@@ -310,7 +310,7 @@ std::string program_name(const store::Run& run, std::int64_t batch) {
         word = word.substr(0, equals) + "=N";
       continue;
     }
-    const bool of_option = before.starts_with('-') && before.find('=') == before.npos;
+    const bool of_option = before.starts_with('-') && !before.contains('=');
     if (of_option ? is_batch_option(before) && is_count(word) : word == std::to_string(batch))
       word = "N";
   }

@@ -83,7 +83,7 @@ void refuse_misspelt_data(const Collected& collected, const hardware::Machine& m
                                       experiment::data_set_names.end());
   for (const auto* rates : {&machine.loading, &machine.loading_per_thread})
     for (const auto& [data, rate] : *rates) known.emplace_back(data);
-  if (std::ranges::count(known, name) > 0 || experiment::known_data(name).outputs > 0) return;
+  if (std::ranges::contains(known, name) || experiment::known_data(name).outputs > 0) return;
   if (const auto meant = base::nearest(name, known))
     throw wrong(
         fmt::format("data = {}: no such data set; did you mean '{}'?", base::shown(name), *meant));

@@ -370,7 +370,7 @@ void add_result(const std::vector<Point>& once, const Request& request, Page& pa
 void add_label(const std::vector<Point>& points, std::string_view label, Sentences& said) {
   const std::string words = fmt::format("{}, not measured", label);
   for (const std::string& sentence : said)
-    if (sentence.find(words) != std::string::npos) return;
+    if (sentence.contains(words)) return;
   std::size_t energies = 0, labelled = 0;
   for (const Point& point : points) {
     if (!point.energy_kwh) continue;

@@ -49,7 +49,7 @@ bool is_option(std::string_view word) {
 /// The end of a long path, the beginning of anything else.
 std::string brief(const std::string& word) {
   if (word.size() <= longest) return base::shown(word);
-  const bool path = word.find('/') != word.npos && word.find(' ') == word.npos;
+  const bool path = word.contains('/') && !word.contains(' ');
   if (!path) return base::shown(word, longest);
   std::string_view end = std::string_view(word).substr(word.size() - longest);
   while (!end.empty() && (static_cast<unsigned char>(end[0]) & 0xc0) == 0x80)
@@ -70,7 +70,7 @@ std::filesystem::path script_of(const std::string& command) {
   static const std::set<std::string> scripts = {".py", ".sh", ".R", ".jl", ".js", ".pl"};
   for (const std::string& word : base::shell_words(command))
     if (const std::filesystem::path file(word);
-        word.find(' ') == word.npos && scripts.contains(file.extension()))
+        !word.contains(' ') && scripts.contains(file.extension()))
       return file.lexically_normal();
   return {};
 }

@@ -157,9 +157,7 @@ std::string key_name(const std::string& name, const Figure& figure) {
   std::string own;
   std::istringstream words(name);
   for (std::string word; words >> word;) {
-    const auto has = [&](const std::string& other) {
-      return other.find(' ' + word + ' ') != std::string::npos;
-    };
+    const auto has = [&](const std::string& other) { return other.contains(' ' + word + ' '); };
     // An option stays, as its value alone says little.
     const bool shared =
         lengthy.size() > 1 && !word.starts_with('-') && std::ranges::all_of(lengthy, has);

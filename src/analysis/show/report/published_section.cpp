@@ -114,7 +114,7 @@ void add_published(const Request& request, Page& page) {
   const bool is_scaled = add_scaled_to_published(request, section);
   const auto all = own_and_published(request);
   if (Figure figure = published_figure(all, request.units.energy);
-      std::ranges::count(figure.curves, "published", &Curve::name) > 0)
+      std::ranges::contains(figure.curves, "published", &Curve::name))
     section.parts.emplace_back(std::move(figure));
   section.parts.emplace_back(published_table(all, request.units));
   std::get<Table>(section.parts.back()).aside = is_scaled;

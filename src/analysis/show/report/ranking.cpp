@@ -52,7 +52,7 @@ std::string name_among(const SimulatedRun& run, const std::vector<RankedMethod>&
     // A run lacks an option if it has made another choice, which is named instead.
     const auto differs = [&](const SimulatedRun* other) {
       return other->settings.contains(key) ? other->setting(key) != setting.second
-                                           : key.find('.') == std::string::npos;
+                                           : !key.contains('.');
     };
     if (key != "learning_rate" && std::ranges::any_of(alike, differs))
       own.push_back(key + ' ' + setting.second);

@@ -112,7 +112,7 @@ RunRanks ranks_of(const run::Run& run) {
           rank.node && hosts.contains(*rank.node) && hosts[*rank.node] != rank.host;
     }
   for (const auto& [node, host] : hosts)
-    if (!host.empty() && std::ranges::count(all.ranks, host, &RankWork::host) == 0)
+    if (!host.empty() && !std::ranges::contains(all.ranks, host, &RankWork::host))
       all.other_hosts.push_back(host);
   return all;
 }
@@ -127,7 +127,7 @@ std::vector<SlowRank> slow_ranks(std::span<const RunRanks* const> repeats, int c
           work != run->ranks.end())
         factors[{rank.rank, work->host}].push_back(rank.step / rank.others_step);
   for (const auto& [who, seen] : factors)
-    if (seen.size() == repeats.size() && std::ranges::count(slow, who.first, &SlowRank::rank) == 0)
+    if (seen.size() == repeats.size() && !std::ranges::contains(slow, who.first, &SlowRank::rank))
       slow.push_back({who.first, who.second, sample_of(seen)->mean, true});
   return slow;
 }

@@ -91,7 +91,7 @@ void add_folder(const fs::path& folder, ReportInput& input) {
 /// By its ending, or by the entry that every study has.
 bool is_study(const fs::path& path, std::string_view text) {
   if (path.extension() == ".toml" || path.extension() == ".TOML") return true;
-  return text.find("\nexperiment = ") != text.npos || text.find("\n[experiment]") != text.npos;
+  return text.contains("\nexperiment = ") || text.contains("\n[experiment]");
 }
 
 void add_published_runs(const fs::path& study_file, const study::Published& published,

@@ -46,7 +46,7 @@ void add_scores(const Request& request, Page& page) {
     if (!first.work) return;
     work.push_back(*first.work);
     for (const run::ScoreSeries& series : first.scores)
-      if (series.points.size() > 1 && std::ranges::count(names, series.name) == 0)
+      if (series.points.size() > 1 && !std::ranges::contains(names, series.name))
         names.push_back(series.name);
   }
   Section section{.id = "scores", .title = "How good did the model get?"};

@@ -14,7 +14,7 @@ constexpr std::size_t most_listed_configurations = 24;
 
 bool is_for_programs(AddSection add, const Request& request) {
   const auto is_among = [&](std::initializer_list<AddSection> all) {
-    return std::ranges::count(all, add) > 0;
+    return std::ranges::contains(all, add);
   };
   if (is_among(
           {add_energy_line, add_intensity, add_node_model, add_hardware, add_cost, add_coverage}))
@@ -27,7 +27,7 @@ bool is_for_programs(AddSection add, const Request& request) {
 }
 
 void mark_simulated(std::string& text) {
-  if (text.find("imulated") == std::string::npos) text += " (simulated)";
+  if (!text.contains("imulated")) text += " (simulated)";
 }
 
 bool names_time_or_energy(std::string axis) {
@@ -37,7 +37,7 @@ bool names_time_or_energy(std::string axis) {
   std::ranges::replace_if(axis, [](char letter) { return letter == ',' || letter == '/'; }, ' ');
   std::istringstream stream(axis);
   for (std::string word; stream >> word;)
-    if (std::ranges::count(words, word) > 0) return true;
+    if (std::ranges::contains(words, word)) return true;
   return false;
 }
 
@@ -59,8 +59,7 @@ void add_basis(const std::string& basis, Figure& figure) {
 
 void mark_stand_in(Figure& figure) {
   for (std::string* axis : {&figure.x, &figure.y})
-    if (axis->find("error") != std::string::npos || axis->find("loss") != std::string::npos)
-      *axis += " (stand-in)";
+    if (axis->contains("error") || axis->contains("loss")) *axis += " (stand-in)";
 }
 
 void add_basis(const std::string& /*basis*/, Paragraph& /*paragraph*/) {}

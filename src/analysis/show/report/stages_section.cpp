@@ -46,7 +46,7 @@ void add_stages(const Request& request, Page& page) {
     for (std::size_t stage = 0; stage < run.stages.stages.size(); ++stage)
       table.rows.push_back(stage_row(run, stage));
     for (const std::string& note : run.stages.notes)
-      if (std::ranges::count(table.notes, note) == 0) table.notes.push_back(note);
+      if (!std::ranges::contains(table.notes, note)) table.notes.push_back(note);
   }
   if (table.rows.empty()) return;
   Section section{.id = "stages", .title = "What did each stage take?"};

@@ -139,7 +139,7 @@ SvgKey svg_key(const Figure& figure) {
       key.text += svg_mark(plot_left + 12, middle, curve.line ? 2 : 4, style);
   }
   for (const Stretch& stretch : figure.stretches) {
-    if (std::ranges::find(key.shaded, stretch.name) != key.shaded.end()) continue;
+    if (std::ranges::contains(key.shaded, stretch.name)) continue;
     const double middle = add_row(stretch.name);
     key.text += svg_box(plot_left, middle - 5, {24, 10}, key.shaded.size());
     key.shaded.push_back(stretch.name);

@@ -39,7 +39,7 @@ ClaimResult judge_in_study(const study::Claim& claim, const study::Study& study,
     const std::string role = role_of(study, own, variation);
     std::vector<CaseRun> found;
     for (const study::Run& run : runs)
-      if (run.has_result() && std::ranges::count(run.point.roles, role) > 0)
+      if (run.has_result() && std::ranges::contains(run.point.roles, role))
         found.push_back(run.record ? case_run(*run.record, claim.quantity)
                                    : CaseRun{.diverged = true});
     if (found.size() != (own.trains ? std::max<std::size_t>(1, study.seeds.size()) : 1))

@@ -114,7 +114,7 @@ void add_warnings(Ending& ending, const run::Run& run) {
   add_rows(ending.extras, {{"other load", run::other_load_text(run)}});
   for (std::string& text : run::warnings_about(run)) warnings.push_back(std::move(text));
   for (const store::Note& note : run.notes)
-    if (note.severity != store::Severity::note && std::ranges::count(warnings, note.text) == 0)
+    if (note.severity != store::Severity::note && !std::ranges::contains(warnings, note.text))
       warnings.push_back(note.text);
   for (std::string& text : sensor_warnings(run.accounts())) warnings.push_back(std::move(text));
 }

@@ -77,9 +77,9 @@ std::string rank_paces_text(const run::Run& run, terminal::Look look) {
         std::to_string(number), rank->host.empty() ? "-" : rank->host,
         fmt::format("{:.0f}", rank->computed_samples),
         rank->paces.empty() ? "-" : terminal::step_time(sum / double(rank->paces.size()))};
-    if (std::ranges::count(training.servers, number, &run::Rank::rank) > 0)
+    if (std::ranges::contains(training.servers, number, &run::Rank::rank))
       cells.emplace_back("server");
-    if (std::ranges::count(training.slow_ranks, number, &run::SlowRank::rank) > 0)
+    if (std::ranges::contains(training.slow_ranks, number, &run::SlowRank::rank))
       cells.emplace_back("slow");
     table.add(cells);
   }

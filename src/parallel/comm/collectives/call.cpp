@@ -15,10 +15,6 @@ namespace {
 
 using Kind = Collective::Kind;
 
-bool contains(const std::vector<int>& ranks, int rank) {
-  return std::ranges::find(ranks, rank) != ranks.end();
-}
-
 void check(const Collective& call, int members) {
   if (!call.values.empty() && call.values.place() != base::Place::host)
     base::ensure(false, "values that ranks exchange lie on the host");
@@ -209,7 +205,8 @@ void Call::announce() {
 Absence Call::absence() const {
   const std::vector<int> direct = awaited();
   std::vector<int> missing = direct;
-  std::erase_if(missing, [&](int rank) { return contains(rendezvous_.waiting, rank); });
+  std::erase_if(missing,
+                [&](int rank) { return std::ranges::contains(rendezvous_.waiting, rank); });
   // Those this rank waits for may themselves wait for another.
   if (missing.empty() && announced_) {
     missing = at_.topology->ranks();
@@ -223,7 +220,8 @@ std::vector<int> Call::awaited() const {
   if (stage_ == Stage::gathering) ranks = expected_;
   if (stage_ == Stage::finishing) ranks = mates_;
   std::erase_if(ranks, [&](int rank) {
-    return stage_ == Stage::gathering ? has_come(rank) : contains(rendezvous_.finished, rank);
+    return stage_ == Stage::gathering ? has_come(rank)
+                                      : std::ranges::contains(rendezvous_.finished, rank);
   });
   for (const auto& script : scripts_)
     for (int rank : script->awaited()) ranks.push_back(rank);
@@ -239,8 +237,8 @@ bool Call::has_come(int rank) const {
 }
 
 bool Call::has_shown_up(int rank) const {
-  return has_come(rank) || contains(rendezvous_.finished, rank) ||
-         contains(rendezvous_.waiting, rank);
+  return has_come(rank) || std::ranges::contains(rendezvous_.finished, rank) ||
+         std::ranges::contains(rendezvous_.waiting, rank);
 }
 
 }  // namespace parajoule::comm

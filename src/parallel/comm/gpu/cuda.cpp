@@ -61,7 +61,7 @@ void* function(const char* name) {
 }
 
 base::Error failure(const std::string& text) {
-  const auto has = [&](const char* words) { return text.find(words) != std::string::npos; };
+  const auto has = [&](const char* words) { return text.contains(words); };
   const char* remedy = "check the GPU with nvidia-smi, and start the same command again to resume";
   if (has("out of memory")) remedy = "end the other programs on the GPU, which nvidia-smi lists";
   if (has("no kernel image")) remedy = "build against a PyTorch that supports this GPU";

@@ -52,7 +52,7 @@ void prefer_interface(const std::string& name, const std::string& address) {
   if (configured("NCCL_SOCKET_IFNAME")) return;
   set_if_missing("NCCL_SOCKET_IFNAME", '=' + name);  // "eth1" would also match eth10
   // NCCL takes an interface's IPv4 address first, and never ::1.
-  if (address.find(':') != address.npos && address != "::1" && !configured("NCCL_SOCKET_FAMILY"))
+  if (address.contains(':') && address != "::1" && !configured("NCCL_SOCKET_FAMILY"))
     set_if_missing("NCCL_SOCKET_FAMILY", "AF_INET6");
 }
 

@@ -37,8 +37,7 @@ std::string numeric(const sockaddr* address) {
     return "";
   const std::string text = host.data();
   constexpr std::string_view mapped = "::ffff:";  // IPv4, as a socket for IPv6 shows it
-  return text.starts_with(mapped) && text.find('.') != text.npos ? text.substr(mapped.size())
-                                                                 : text;
+  return text.starts_with(mapped) && text.contains('.') ? text.substr(mapped.size()) : text;
 }
 
 /// IPv4 first, so that all machines prefer the same.
@@ -128,7 +127,7 @@ base::Seconds Socket::silence() const {
 }
 
 std::string endpoint_text(const std::string& host, int port) {
-  if (host.find(':') != host.npos) return fmt::format("[{}]:{}", host, port);
+  if (host.contains(':')) return fmt::format("[{}]:{}", host, port);
   return fmt::format("{}:{}", host, port);
 }
 
@@ -189,7 +188,7 @@ std::optional<Interface> interface_of(const std::string& address) {
   if (is_loopback(address)) return Interface{"lo", address};
   ifaddrs* all = nullptr;
   if (getifaddrs(&all) != 0) return {};
-  const int family = address.find(':') == address.npos ? AF_INET : AF_INET6;
+  const int family = !address.contains(':') ? AF_INET : AF_INET6;
   std::map<std::string, std::string> firsts;
   std::optional<Interface> found;
   for (const ifaddrs* one = all; one; one = one->ifa_next) {

@@ -53,7 +53,7 @@ bool ucx_uses_tcp_only() {
   const auto transports = base::environment("UCX_TLS");
   // RDMA devices are named with a port: mlx5_0:1.
   const std::string devices = base::environment("UCX_NET_DEVICES").value_or("");
-  if (!transports) return devices != "all" && devices.find(':') == devices.npos;
+  if (!transports) return devices != "all" && !devices.contains(':');
   const std::set<std::string> no_rdma = {"tcp", "self", "sm", "shm", "mm", "posix", "sysv", "cma"};
   std::istringstream names(*transports);
   for (std::string name; std::getline(names, name, ',');)
@@ -218,8 +218,7 @@ std::string prepare_ucx(const Member& member) {
   std::call_once(once, [&] {
     const PortRange ports = member.contact().peer_ports;
     setenv("UCX_TCP_PORT_RANGE", fmt::format("{}-{}", ports.first, ports.last).c_str(), 0);
-    if (member.generation().address.find(':') != std::string::npos)
-      setenv("UCX_TCP_AF_PRIO", "inet6", 0);
+    if (member.generation().address.contains(':')) setenv("UCX_TCP_AF_PRIO", "inet6", 0);
     ucx();
   });
   return base::environment("UCX_TCP_PORT_RANGE").value_or("");

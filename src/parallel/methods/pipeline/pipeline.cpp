@@ -92,7 +92,7 @@ std::vector<Ranks> placed_ranks(const Settings& settings, int ranks) {
     rows[row].all.push_back(rank++);
   }
   if (!rows.empty() &&
-      (std::ssize(placement) != ranks || std::ranges::count(rows, 0, &Ranks::count) > 0))
+      (std::ssize(placement) != ranks || std::ranges::contains(rows, 0, &Ranks::count)))
     refuse(
         fmt::format("pipeline.placement = {}: must give a row of the schedule to each of {} ranks, "
                     "and leave out no row from 0 on",
