@@ -1,5 +1,3 @@
-#include "analysis/show/summary/measure_parts.h"
-
 #include <algorithm>
 #include <span>
 #include <sstream>
@@ -8,6 +6,7 @@
 #include <fmt/ranges.h>
 
 #include "analysis/show/summary/energy_text.h"
+#include "analysis/show/summary/measure_parts.h"
 #include "metering/meter/source.h"
 #include "runs/terminal/numbers.h"
 
@@ -136,16 +135,13 @@ std::string amount_text(const Converted& amount) {
 std::string devices_text(const run::Run& run, const terminal::EnergyUnit& unit,
                          const TextOptions& options) {
   const bool wide = options.columns >= enough;
-  terminal::Table table = wide ? terminal::Table({{.heading = "device", .most = 24},
+  std::vector<terminal::Table::Column> columns = {{.heading = "device", .most = wide ? 24U : 16U},
                                                   {.heading = "label"},
-                                                  {.heading = "energy", .align = Align::right},
-                                                  {.heading = "± repeats", .align = Align::right},
-                                                  {.heading = "± bias", .align = Align::right},
-                                                  {.heading = "mean", .align = Align::right},
-                                                  {.heading = "peak", .align = Align::right}})
-                               : terminal::Table({{.heading = "device", .most = 16},
-                                                  {.heading = "label"},
-                                                  {.heading = "energy", .align = Align::right}});
+                                                  {.heading = "energy", .align = Align::right}};
+  if (wide)
+    for (const char* heading : {"± repeats", "± bias", "mean", "peak"})
+      columns.push_back({.heading = heading, .align = Align::right});
+  terminal::Table table(std::move(columns));
   std::vector<Shown> sources;
   for (const run::Node& node : run.nodes)
     for (const ListedSource& listed : listed_sources(node)) {
