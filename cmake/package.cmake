@@ -24,6 +24,9 @@ if(NOT PARAJOULE_CONDA AND NOT standard_library MATCHES "^(/usr)?/lib")
   install(FILES ${standard_library} RENAME libstdc++.so.6 DESTINATION lib/parajoule)
   set_property(TARGET parajoule-train parajoule-hosts APPEND PROPERTY INSTALL_RPATH $ORIGIN/../../lib/parajoule)
 endif()
+# To make room for another RPATH, CMake would add empty entries, which mean the current folder.
+set_target_properties(parajoule-train parajoule-hosts PROPERTIES
+  BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH_USE_LINK_PATH ON)
 
 # Python of the system looks here.
 install(DIRECTORY python/parajoule DESTINATION lib/python3/dist-packages COMPONENT debian

@@ -36,7 +36,10 @@ add_library(torch_libraries INTERFACE)
 target_include_directories(torch_libraries SYSTEM INTERFACE ${TORCH_INCLUDE} ${TORCH_API_INCLUDE})
 target_link_libraries(torch_libraries INTERFACE ${TORCH_CPU} ${TORCH_C10})
 get_filename_component(torch_folder ${TORCH_CPU} DIRECTORY)
-target_link_options(torch_libraries INTERFACE -Wl,-rpath,${torch_folder})
+# With the system's folder as an RPATH, its older libstdc++ and libgcc would come before the compiler's.
+if(NOT torch_folder IN_LIST CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES)
+  target_link_options(torch_libraries INTERFACE -Wl,-rpath,${torch_folder})
+endif()
 # clang rejects libtorch 1.13's headers unless this one comes first.
 target_compile_options(torch_libraries INTERFACE
   $<$<CXX_COMPILER_ID:Clang>:SHELL:-include ATen/core/ivalue.h>)
