@@ -36,6 +36,25 @@ def planned(experiment: str, *more: str) -> Any:
     return json.loads(text[text.index("{"):])
 
 
+def check_target(experiment: str) -> None:
+    """Pilot runs stop at an easier loss, and the written run at the target."""
+    text = Path(experiment).read_text().replace("steps = 50", "")
+    Path("target.toml").write_text("data_fraction = 0.2\n" + text.replace("epochs = 1", "epochs = 9"))
+    pilots = ["target.toml", "--target-loss=0.62", "--batches=16,128"]
+    target = planned(*pilots, "--run-pilots", "--pilot-target=0.72")["target"]
+    check(0.62 < target["predicted_to"] <= 0.72, "ends where the pilot runs did", target)
+    small, large = (each["samples"] for each in target["methods"][0]["reached"])
+    check(small < large, "at one learning rate, the larger batch needs more samples", target)
+    run("plan", *pilots, "--write=1", status=7)
+
+    answer = planned(*pilots, "--run-pilots", "--write=1")
+    check(answer["target"]["compared_at"] == 0.62, "further pilot runs reach the target", answer)
+    written = Path("plans/target/run-1/experiment.toml").read_text()
+    check("target_loss = 0.62" in written and "epochs = 9" in written, "writes the target", written)
+    run("train", "plans/target/run-1/experiment.toml", "--set=records=reached")
+    check(len(json.loads(run("validate", "reached", "--json"))["runs"]) == 1, "can be validated", written)
+
+
 def main() -> None:
     """Runs in an empty folder."""
     bin_folder, experiment = (str(Path(word).resolve()) for word in sys.argv[1:3])
@@ -66,6 +85,8 @@ def main() -> None:
             Path("pilots.csv").write_text(f"method,local_batch_size,step_seconds,node_watts\n{method},8,1,99\n")
             run("plan", "--pilots=pilots.csv", "--samples=800", status=0 if method == "local_sgd" else 7)
         run("plan", experiment, "--set=x", status=2)
+
+        check_target(experiment)
 
         run("plan", experiment, "--write=1")
         written = "plans/mlp/run-1/experiment.toml"

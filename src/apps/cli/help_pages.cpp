@@ -83,14 +83,16 @@ std::vector<HelpPage> predicting_pages() {
         {"Output", "--by --write --json --details --print-machine"}}},
       {"parajoule plan",
        "parajoule plan --pilots pilots.csv --samples 1281167 --deadline 72min\n"
+       "parajoule plan --pilots pilots --target-loss 2.3\n"
        "# With Parajoule's own trainer\n"
        "parajoule plan experiment.toml --run-pilots --nodes 1..64 --deadline 12h",
        {{"Main options", "--pilots --samples --steps --nodes"},
+        {"Training to a target", "--target-loss --target-error --target-score"},
         {"Limits", "--deadline --max-kwh --max-node-hours --max-global-batch"},
         {"What to consider", "--batches --caps --method --network"},
-        {"Making pilot runs", "--run-pilots --pilot-time --pilot-repeats --here"},
+        {"Making pilot runs", "--run-pilots --pilot-time --pilot-target --pilot-repeats --here"},
         {"Cost and emissions", "--price --carbon --start --price-columns --carbon-columns --zone"},
-        {"Output", "--write --json"}}},
+        {"Output", "--write --figure --json"}}},
       {"parajoule calibrate", "parajoule calibrate --write mine.toml"},
   };
 }

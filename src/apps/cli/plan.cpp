@@ -18,6 +18,7 @@
 #include "analysis/predict/plan/request.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/notation.h"
+#include "apps/cli/plan_figure.h"
 #include "apps/cli/plan_options.h"
 #include "apps/cli/sweep_ask.h"
 #include "apps/cli/sweep_here.h"
@@ -49,6 +50,8 @@ struct PilotRuns {
   bool several_nodes = false;           ///< the run that is planned may have more than one
   bool here = false;                    ///< even if the study has a table [slurm]
   std::vector<std::string> again = {};  ///< the command, as a job is to start it
+  /// With it, runs on one node train the experiment until this key stops them.
+  std::optional<study::Assignment> target = {};
 };
 
 namespace fs = std::filesystem;
@@ -76,6 +79,7 @@ class Pilots {
  public:
   Pilots(const study::Study& study, const PilotRuns& wanted) : study_(study), wanted_(wanted) {
     const study::Examined one = examined_alone(study);
+    settings_ = one.settings;
     samples_ = double(std::max<std::int64_t>(one.samples, 1));
     devices_ = whole_in(one.settings, "ranks", 1);
     const std::int64_t on_node = whole_in(one.settings, "ranks_per_node", 0);
@@ -148,12 +152,14 @@ class Pilots {
 
   study::Program quick_runs() const {
     constexpr std::int64_t few = 12;
-    return program(own_study("pace"), [](const Cell&) { return few; });
+    return program(own_study("pace"), [](const Cell&) { return few; }, {});
   }
 
   /// `quick` are done.
   study::Program full_runs(const study::Program& quick) const {
-    return program(own_study("pilots"), [&](const Cell& cell) { return steps_of(cell, quick); });
+    return program(
+        own_study("pilots"), [&](const Cell& cell) { return steps_of(cell, quick); },
+        wanted_.target);
   }
 
   study::Study own_study(const std::string& what) const {
@@ -170,8 +176,27 @@ class Pilots {
     return own;
   }
 
+  /// The run keeps the experiment's length, and so its schedule. It must evaluate often enough to
+  /// show when it reached a score.
+  void aim_at(const study::Assignment& target, std::int64_t global_batch,
+              study::Point& point) const {
+    std::erase_if(point.set, [](const study::Assignment& each) {
+      return each.key == "steps" || each.key == "epochs";
+    });
+    point.set.push_back(target);
+    constexpr double evaluations = 50;
+    const double epoch_steps = samples_ / double(global_batch);
+    const double all_steps = epoch_steps * double(whole_in(settings_, "epochs", 1));
+    const auto step_limit = double(whole_in(settings_, "steps", 0));
+    const double between =
+        (step_limit > 0 ? std::min(step_limit, all_steps) : all_steps) / evaluations;
+    if (whole_in(settings_, "evaluate_every_steps", 0) == 0 && between < epoch_steps)
+      point.set.push_back({"evaluate_every_steps", fmt::format("{:.0f}", std::ceil(between))});
+  }
+
   template <class Steps>
-  study::Program program(const study::Study& own, const Steps& steps_of) const {
+  study::Program program(const study::Study& own, const Steps& steps_of,
+                         const std::optional<study::Assignment>& target) const {
     std::vector<study::Point> points;
     for (const Cell& cell : cells()) {
       const std::int64_t steps = steps_of(cell), ranks = devices_ * cell.nodes;
@@ -182,6 +207,7 @@ class Pilots {
                                  {"settling_steps", "0"},  // may be more than a pilot run has
                                  {"epochs", fmt::format("{:.0f}", std::max(1.0, epochs))}},
                          .series = {own.name}};
+      if (target && cell.nodes == 1) aim_at(*target, ranks * cell.batch, point);
       if (!cell.method.empty()) point.set.push_back({"method", cell.method});
       points.push_back(std::move(point));
     }
@@ -244,6 +270,7 @@ class Pilots {
 
   const study::Study& study_;
   const PilotRuns& wanted_;
+  study::Settings settings_;
   double samples_ = 1;
   std::int64_t devices_ = 1;  ///< of a node
   bool pretended_ = false;    ///< the experiment says what a node is
@@ -307,6 +334,13 @@ PilotRuns pilots_wanted(const PlanOptions& options) {
                    .here = options.here};
   if (!options.request.batches.empty())
     wanted.batches = plan::counts_in("--batches", options.request.batches);
+  const auto target = plan::target_of(options.request);
+  if (target ? target->kind == plan::Target::Kind::named : options.pilot_target.has_value())
+    throw base::Error(base::Fault::usage,
+                      "the trainer's pilot runs stop only at --target-loss or --target-error");
+  if (target)
+    wanted.target = {target->kind == plan::Target::Kind::loss ? "target_loss" : "target_error",
+                     fmt::format("{}", options.pilot_target.value_or(target->value))};
   wanted.again = pilot_words(options);
   wanted.again.insert(wanted.again.begin(), launch::own_program());
   return wanted;
@@ -399,6 +433,10 @@ int plan_runs(const PlanOptions& options) {
   const plan::Planned known = study ? planned(*study) : plan::Planned{};
   const plan::Question question = plan::question_of(options.request, known);
   const PlanCosts costs(options);
+  std::vector<fs::path> inputs(options.pilots.begin(), options.pilots.end());
+  inputs.insert(inputs.end(), {options.file, options.tariffs.price, options.tariffs.carbon});
+  if (study) inputs.push_back(study->experiment);
+  if (!options.figure.empty()) terminal::refuse_input_as_output("--figure", options.figure, inputs);
   if (options.run_pilots)
     if (const auto status = run_pilots(*study, pilots_wanted(options))) return *status;
   const bool own = options.run_pilots || options.pilots.empty();
@@ -411,6 +449,13 @@ int plan_runs(const PlanOptions& options) {
   if (const auto* unknown = std::get_if<plan::Unknown>(&pilots))
     return say_why(plan::cannot_tell(*unknown), launch::cannot_tell);
   const plan::Known& found = std::get<plan::Known>(pilots);
+  if (found.goal && !found.goal->is_length_known && (question.limits.any() || options.write > 0))
+    return say_why(
+        plan::cannot_tell({.why = "limits and --write need the length of the run, but no pilot run "
+                                  "reached " +
+                                  found.goal->target.text(),
+                           .pilot = "one full node that does, or give --samples"}),
+        launch::cannot_tell);
   const plan::Answer answer =
       plan::answer_to(known.name, plan::completed(question, options.request, found), found);
   if (const auto unknown = plan::untold(answer))
@@ -419,6 +464,7 @@ int plan_runs(const PlanOptions& options) {
   if (answer.table.empty()) return say_why(plan::nothing_left(answer), launch::worse);
   if (!options.json)
     std::cout << plan::answer_text(answer, terminal::look_of(STDOUT_FILENO)) << costs.text(answer);
+  if (!options.figure.empty()) terminal::write_file(options.figure, plan_svg(answer));
   if (options.write > 0 && study) write(*study, known, answer, options.write);
   if (options.write > 0 && !study) write_prediction(answer, options.write);
   return launch::done;

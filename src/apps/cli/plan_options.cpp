@@ -2,8 +2,11 @@
 
 #include <chrono>
 
+#include <fmt/format.h>
+
 #include "apps/cli/commands.h"
 #include "runs/terminal/number_range.h"
+#include "runs/terminal/output_file.h"
 
 namespace parajoule::cli {
 namespace {
@@ -24,9 +27,18 @@ void add_limits(CLI::App& command, plan::Request& request) {
             "power caps of a device; default: from the pilot runs");
   CLI::Option* samples = add_typed(command, "--samples", request.samples, "N",
                                    "samples to train on; default: from the experiment");
-  add_typed(command, "--steps", request.steps, "N",
-            "or the samples of so many steps on the fewest nodes")
-      ->excludes(samples);
+  CLI::Option* steps = add_typed(command, "--steps", request.steps, "N",
+                                 "or the samples of so many steps on the fewest nodes")
+                           ->excludes(samples);
+  CLI::Option* loss = add_typed(command, "--target-loss", request.target_loss, "LOSS",
+                                "or train until this validation loss; pilot runs need scores")
+                          ->excludes(steps);
+  CLI::Option* error = add_typed(command, "--target-error", request.target_error, "ERROR",
+                                 "or until this validation error, for the trainer in percent")
+                           ->excludes(steps, loss);
+  add_typed(command, "--target-score", request.target_score, "BOUND",
+            "or until any score meets a bound, such as 'accuracy>=0.9'")
+      ->excludes(steps, loss, error);
   add_typed(command, "--network", request.network, "GB/S",
             "speed of a node's network, if no pilot run had several nodes");
 }
@@ -59,6 +71,9 @@ void add_options(CLI::App& command, PlanOptions& options) {
   command.add_flag("--run-pilots", options.run_pilots, "start the pilot runs first");
   add_typed(command, "--pilot-time", options.pilot_time, "TIME",
             "duration of each pilot run (default: 2min)");
+  add_typed(command, "--pilot-target", options.pilot_target, "SCORE",
+            "an easier loss or error at which pilot runs stop (default: the target)")
+      ->needs("--run-pilots");
   constexpr int most_repeats = 100;
   add_typed(command, "--pilot-repeats", options.pilot_repeats, "N",
             "repeat each pilot run N times, for a machine whose speed varies")
@@ -67,6 +82,8 @@ void add_options(CLI::App& command, PlanOptions& options) {
       ->allow_extra_args(false);
   command.add_flag("--here", options.here, "make pilot runs on this machine, in spite of [slurm]");
   command.add_flag("--json", options.json, "print all runs as JSON");
+  add_typed(command, "--figure", options.figure, "FILE", "draw energy against time, as SVG")
+      ->check(terminal::wrong_name);
   constexpr int most_rows = 7;
   add_typed(command, "--write", options.write, "RUN",
             "write this run of the table as an experiment, or its prediction for `measure`")
@@ -83,6 +100,12 @@ std::vector<std::string> pilot_words(const PlanOptions& options) {
                                     "--pilot-repeats=" + std::to_string(options.pilot_repeats)};
   if (!options.request.batches.empty()) words.push_back("--batches=" + options.request.batches);
   for (const std::string& method : options.methods) words.push_back("--method=" + method);
+  const auto add_number = [&](const char* option, const std::optional<double>& number) {
+    if (number) words.push_back(fmt::format("{}={}", option, *number));
+  };
+  add_number("--target-loss", options.request.target_loss);
+  add_number("--target-error", options.request.target_error);
+  add_number("--pilot-target", options.pilot_target);
   return words;
 }
 

@@ -23,6 +23,8 @@ struct PlanOptions {
   std::vector<std::string> methods;
   std::string pilot_time = "2min";
   int pilot_repeats = 1;
+  std::optional<double> pilot_target;  ///< Without it, pilot runs train to the plan's target.
+  std::string figure;
   bool json = false;
   std::size_t write = 0;  ///< a row of the table
   tables::Notation notation;

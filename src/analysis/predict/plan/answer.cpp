@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "analysis/predict/plan/learning_text.h"
 #include "analysis/predict/plan/value.h"
 #include "runs/terminal/json_output.h"
 
@@ -24,6 +25,7 @@ double most_joules(const std::vector<Choice>& choices) {
 }
 
 std::string work_text(const Answer& answer) {
+  if (answer.known.goal) return "to " + answer.known.goal->predicted().text();
   const Question& question = answer.question;
   std::string samples = fmt::format("{:.0f} samples", question.samples);
   if (!question.steps) return samples;
@@ -43,9 +45,11 @@ std::string table_text(const Answer& answer, terminal::Look look) {
                                                   {.heading = "batch", .align = Align::right}};
   if (methods) columns.push_back({.heading = "method", .most = answer.known.programs ? 200U : 32U});
   if (caps) columns.push_back({.heading = "cap", .align = Align::right});
+  const bool to_target = answer.known.goal.has_value();
+  if (to_target) columns.push_back({.heading = "steps", .align = Align::right});
   columns.push_back({.heading = "time"});
   columns.push_back({.heading = "energy"});
-  columns.push_back({.heading = "kWh/device h", .align = Align::right});
+  if (!to_target) columns.push_back({.heading = "kWh/device h", .align = Align::right});
   if (limits)
     columns.push_back({.heading = answer.question.limits.deadline ? "in time" : "within"});
   terminal::Table table(std::move(columns));
@@ -53,15 +57,22 @@ std::string table_text(const Answer& answer, terminal::Look look) {
   for (std::size_t i = 0; i < answer.table.size(); ++i) {
     const Choice& choice = answer.table[i];
     std::vector<std::string> cells = {
-        fmt::format("{}{}", i == answer.best ? "* " : "", i + 1),
+        fmt::format("{}{}",
+                    i == answer.best   ? "* "
+                    : choice.is_tested ? ""
+                                       : "? ",
+                    i + 1),
         fmt::format("{}", choice.setup.nodes), fmt::format("{}", choice.devices),
         answer.known.counted ? fmt::format("{}", choice.setup.batch) : "?"};
     if (methods) cells.push_back(answer.known.methods[choice.method].name);
     if (caps)
       cells.push_back(choice.setup.cap ? cap_text(*choice.setup.cap, answer.known.cap_kind) : "-");
+    if (to_target)
+      cells.push_back(fmt::format("{:.0f}", terminal::to_two_digits(double(choice.steps))));
     cells.push_back(time_text(choice.seconds));
     cells.push_back(energy_text(choice.joules, unit));
-    cells.push_back(three_digits(choice.joules.value / 3.6e6 / choice.device_hours()));
+    if (!to_target)
+      cells.push_back(three_digits(choice.joules.value / 3.6e6 / choice.device_hours()));
     if (limits) cells.emplace_back(choice.sure ? "sure" : "likely");
     table.add(cells);
   }
@@ -77,11 +88,11 @@ std::string compared(double there, double here) {
 
 /// What twice the nodes would cost and save.
 std::string next_doubling(const Answer& answer) {
-  const Choice& now = answer.table[answer.best.value_or(0)];
+  const Choice& now = answer.table[answer.row_in_focus()];
   const Choice* twice = nullptr;
   for (const Choice& choice : answer.explored.choices)
     if (choice.method == now.method && choice.setup.nodes == 2 * now.setup.nodes &&
-        (!twice || choice.joules.value < twice->joules.value))
+        choice.is_tested && (!twice || choice.joules.value < twice->joules.value))
       twice = &choice;
   if (!twice) return {};
   return fmt::format("{} nodes instead of {}: {} instead of {}, and {}.", twice->setup.nodes,
@@ -93,13 +104,18 @@ std::string next_doubling(const Answer& answer) {
 
 std::string verdict(const Answer& answer) {
   const Limits& limits = answer.question.limits;
+  const auto tested = std::ranges::count(answer.table, true, &Choice::is_tested);
+  if (tested == 0) return "No run is recommended, because all of these are untested.";
+  const char* const which = tested < std::ssize(answer.table) ? " of the tested ones" : "";
+  if (!answer.best && *which)
+    return fmt::format("No tested run is sure to stay {}.", limits_text(limits));
   if (!answer.best)
     return fmt::format("No run is sure to stay {}; the ones above are only likely to.",
                        limits_text(limits));
   const std::size_t row = *answer.best + 1;
-  if (!limits.any()) return fmt::format("* Run {} takes the least energy.", row);
-  return fmt::format("* Run {} is the {} that is sure to stay {}.", row,
-                     limits.deadline ? "cheapest" : "fastest", limits_text(limits));
+  if (!limits.any()) return fmt::format("* Run {} takes the least energy{}.", row, which);
+  return fmt::format("* Run {} is the {}{} that is sure to stay {}.", row,
+                     limits.deadline ? "cheapest" : "fastest", which, limits_text(limits));
 }
 
 /// Why a run that is not sure is of interest.
@@ -138,6 +154,24 @@ std::string unlisted_text(const Answer& answer) {
   return names.empty() ? names : "Also compared, but not in the table: " + names + ".";
 }
 
+std::vector<std::string> work_assumptions(const Answer& answer) {
+  if (answer.known.goal) return learning_assumptions(answer);
+  std::vector<std::string> lines;
+  const Question& question = answer.question;
+  if (question.steps && (question.nodes.size() > 1 || question.batches.size() > 1))
+    lines.emplace_back("a run with a larger global batch needs fewer steps, for the same samples");
+  std::int64_t most = 0;
+  for (const Choice& choice : answer.table) most = std::max(most, choice.global_batch());
+  if (!answer.known.counted)
+    lines.emplace_back("each rank has the same batch as in the pilot runs");
+  else
+    lines.push_back(fmt::format(
+        "{:.0f} samples are enough, and training still learns with {} samples in an update "
+        "(--max-global-batch sets another limit)",
+        question.samples, most));
+  return lines;
+}
+
 void add_lines(std::string& text, const std::string& heading,
                const std::vector<std::string>& lines) {
   if (lines.empty()) return;
@@ -155,11 +189,11 @@ void add_lines(std::string& text, const std::string& heading,
 using nlohmann::json;
 
 json json_of(const Limits& limits) {
-  const bool any_batch = limits.global_batch == Limits().global_batch;
-  return {{"deadline_seconds", limits.deadline},
-          {"energy_joules", limits.energy},
-          {"node_hours", limits.node_hours},
-          {"global_batch_size", any_batch ? json(nullptr) : json(limits.global_batch)}};
+  return {
+      {"deadline_seconds", limits.deadline},
+      {"energy_joules", limits.energy},
+      {"node_hours", limits.node_hours},
+      {"global_batch_size", limits.has_global_batch() ? json(limits.global_batch) : json(nullptr)}};
 }
 
 json json_of(const Choice& choice, const Answer& answer) {
@@ -178,9 +212,11 @@ json json_of(const Choice& choice, const Answer& answer) {
           {"power_cap_watts", clock ? std::nullopt : choice.setup.cap},
           {"gpu_freq_megahertz", clock ? choice.setup.cap : std::nullopt},
           {"steps", choice.steps},
+          {"samples", answer.known.counted ? choice.samples : Value()},
           {"seconds", choice.seconds},
           {"joules", choice.joules},
-          {"sure", choice.sure}};
+          {"sure", choice.sure},
+          {"tested", choice.is_tested}};
 }
 
 }  // namespace
@@ -199,13 +235,21 @@ std::string limits_text(const Limits& limits) {
   return text;
 }
 
+std::size_t Answer::row_in_focus() const {
+  const auto tested = std::ranges::find(table, true, &Choice::is_tested);
+  if (tested != table.end()) return best.value_or(std::size_t(tested - table.begin()));
+  std::vector<Choice> allowed = table;
+  for (Choice& choice : allowed) choice.is_tested = true;
+  return plan::best(allowed, question.limits).value_or(0);
+}
+
 Answer answer_to(std::string name, Question question, Known known) {
   if (known.limit) std::erase(question.caps, known.limit);  // it is the run without a cap
   Answer answer{
       .name = std::move(name), .question = std::move(question), .known = std::move(known)};
   answer.explored = explore(answer.known.methods, answer.question);
   const Limits& limits = answer.question.limits;
-  answer.table = at_most(worth_it(answer.explored.choices, limits), most_rows, limits);
+  answer.table = shortlist(answer.explored.choices, most_rows, limits);
   answer.best = best(answer.table, limits);
   return answer;
 }
@@ -223,17 +267,21 @@ std::optional<Unknown> untold(const Answer& answer) {
 }
 
 std::optional<Undecided> undecided(const Answer& answer) {
-  if (answer.table.empty()) return {};
+  if (std::ranges::none_of(answer.table, &Choice::is_tested)) return {};
   const Limits& limits = answer.question.limits;
   const auto cost = [&](std::size_t row) {
     const Choice& choice = answer.table[row];
     if (!answer.best) return share_of_limits(limits, choice, &Value::high);
     return limits.fastest_is_best() ? choice.seconds.value : choice.joules.value;
   };
-  std::size_t least = answer.best.value_or(0);
+  std::size_t least = answer.row_in_focus();
   for (std::size_t row = 0; row < answer.table.size(); ++row)
-    if (!answer.table[row].sure && cost(row) < cost(least)) least = row;
+    if (answer.table[row].is_tested && !answer.table[row].sure && cost(row) < cost(least))
+      least = row;
   if (least == answer.best) return {};
+  // The steps to a target are far less certain than their cost; `learning_sentences` has that
+  // pilot.
+  if (answer.known.goal) return Undecided{.row = least, .pilot = ""};
   const Choice& choice = answer.table[least];
   return Undecided{
       .row = least,
@@ -241,19 +289,7 @@ std::optional<Undecided> undecided(const Answer& answer) {
 }
 
 std::vector<std::string> assumptions(const Answer& answer) {
-  std::vector<std::string> lines;
-  std::int64_t most = 0;
-  for (const Choice& choice : answer.table) most = std::max(most, choice.global_batch());
-  const Question& question = answer.question;
-  if (question.steps && (question.nodes.size() > 1 || question.batches.size() > 1))
-    lines.emplace_back("a run with a larger global batch needs fewer steps, for the same samples");
-  if (!answer.known.counted)
-    lines.emplace_back("each rank has the same batch as in the pilot runs");
-  else
-    lines.push_back(fmt::format(
-        "{:.0f} samples are enough, and training still learns with {} samples in an update "
-        "(--max-global-batch sets another limit)",
-        answer.question.samples, most));
+  std::vector<std::string> lines = work_assumptions(answer);
   const std::string& machine = answer.known.machine;
   lines.push_back(
       fmt::format("all nodes are like those of the pilot runs{}, and nobody else uses them",
@@ -326,8 +362,11 @@ std::string answer_text(const Answer& answer, terminal::Look look) {
                   terminal::shown(answer.name), work_text(answer), answer.known.sources.size(),
                   answer.known.sources.size() == 1 ? "" : "s");
   text += table_text(answer, look) + "\n";
-  for (const std::string& line :
-       {verdict(answer), next_doubling(answer), undecided_text(answer), unlisted_text(answer)})
+  std::vector<std::string> sentences = {verdict(answer), untested_text(answer),
+                                        next_doubling(answer), undecided_text(answer),
+                                        unlisted_text(answer)};
+  if (answer.known.goal) sentences.append_range(learning_sentences(answer));
+  for (const std::string& line : sentences)
     for (const std::string& part : terminal::wrapped(line, 100))
       if (!part.empty()) text += part + "\n";
   add_lines(text, "assumed", assumptions(answer));
@@ -345,6 +384,7 @@ std::string answer_json(const Answer& answer, const Starts& starts) {
               {"rests_on", energy::name_of(answer.known.label)},
               {"name", answer.name},
               {"samples", answer.known.counted ? answer.question.samples : 0},
+              {"target", answer.known.goal ? learning_json(answer) : json(nullptr)},
               {"limits", json_of(answer.question.limits)},
               {"machine", answer.known.machine},
               {"pilots", answer.known.sources},

@@ -21,6 +21,9 @@ struct Answer {
   Explored explored = {};
   std::vector<Choice> table = {};        ///< at most seven, faster ones first
   std::optional<std::size_t> best = {};  ///< place in `table`
+
+  /// Returns the best row, or else the first tested one, or else the best if all were tested.
+  std::size_t row_in_focus() const;
 };
 
 Answer answer_to(std::string name, Question question, Known known);

@@ -97,17 +97,25 @@ TEST(Answer, SaysHowNearToSureTheSafestRunIs) {
       testing::AllOf(HasSubstr("No run is sure to stay within 1 min 41 s"),
                      HasSubstr("Run 1 is the safest: its interval exceeds the limit by 1.01 %.")));
   const Answer wide =
-      answer(two_nodes(),
-             {.samples = 4 * 25600, .nodes = {4}, .limits = {.deadline = base::Seconds(110)}});
+      answer(two_nodes(), {.samples = 4 * 25600,
+                           .nodes = {4},
+                           .limits = {.deadline = base::Seconds(110), .global_batch = 1024}});
   EXPECT_EQ(plan::undecided(wide).value().pilot, "4 nodes with a local batch of 64");
 }
 
 // One node is sure to take less than 31.6 kJ; four take 30.2 kJ, but may take 32.6.
 TEST(Answer, OffersAFasterRunIfOnlyABudgetIsSet) {
-  const Limits budget{.energy = base::Joules{32000}};
+  const Limits budget{.energy = base::Joules{32000}, .global_batch = 1024};
   const Answer open = answer(two_nodes(), {.samples = 25600, .nodes = {1, 4}, .limits = budget});
   EXPECT_THAT(text_of(open), HasSubstr("Run 1 would take 25 s instead of 1.7 min, but may exceed"));
   EXPECT_EQ(plan::undecided(open).value().pilot, "4 nodes with a local batch of 64");
+}
+
+TEST(Answer, ListsALargerGlobalBatchWithoutRecommendingIt) {
+  const Answer open = answer(two_nodes(), {.samples = 25600, .nodes = {4}});
+  EXPECT_FALSE(open.best);
+  EXPECT_THAT(text_of(open), testing::AllOf(HasSubstr("No run is recommended"),
+                                            HasSubstr("? Untested: a global batch above 512")));
 }
 
 TEST(Answer, IsOpenIfOnlyAnUnmeasuredBatchIsSmallEnough) {

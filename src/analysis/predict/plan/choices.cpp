@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <functional>
+#include <iterator>
 #include <numeric>
 #include <tuple>
 #include <utility>
@@ -17,11 +18,14 @@ namespace {
 /// A slower run must save this part of the energy.
 constexpr double least_saving = 0.02;
 
-/// Those of the pilot runs, and between two of them the middle.
-std::vector<std::int64_t> usual_batches(const Pilots& pilots) {
+/// Those of the pilot runs, and between two of them the middle. The least energy to a target may
+/// lie anywhere between, so for that the sizes double.
+std::vector<std::int64_t> usual_batches(const Method& method) {
   std::vector<std::int64_t> batches;
-  for (const auto& [batch, step] : pilots.full) {
-    if (!batches.empty() && batch - batches.back() > 1)
+  for (const auto& [batch, step] : method.model.pilots().full) {
+    if (method.convergence)
+      while (!batches.empty() && 2 * batches.back() < batch) batches.push_back(2 * batches.back());
+    else if (!batches.empty() && batch - batches.back() > 1)
       batches.push_back((batches.back() + batch) / 2);
     batches.push_back(batch);
   }
@@ -46,7 +50,8 @@ class Explorer {
   Explored all() && {
     for (std::size_t method = 0; method < methods_.size(); ++method) {
       const Pilots& pilots = methods_[method].model.pilots();
-      const auto batches = question_.batches.empty() ? usual_batches(pilots) : question_.batches;
+      const auto batches =
+          question_.batches.empty() ? usual_batches(methods_[method]) : question_.batches;
       const auto caps = question_.caps.empty() ? usual_caps(pilots) : question_.caps;
       count(double(question_.nodes.size()) * double(batches.size()) * double(caps.size()));
       for (const int nodes : question_.nodes)
@@ -97,6 +102,12 @@ class Explorer {
       return;
     }
     if (devices * double(setup.batch) > double(question_.limits.global_batch)) return;
+    const std::int64_t global_batch = std::int64_t(devices) * setup.batch;
+    const auto& convergence = methods_[method].convergence;
+    if (convergence && convergence->is_beyond_a_failure(global_batch)) {
+      ++found_.failing;
+      return;
+    }
     auto answer = run(methods_[method], setup, question_.samples);
     if (const Unknown* unknown = std::get_if<Unknown>(&answer))
       return add({.unknown = *unknown,
@@ -105,6 +116,8 @@ class Explorer {
                   .more_nodes = setup.nodes > question_.nodes.front()});
     Choice choice = std::get<Choice>(answer);
     choice.method = method;
+    choice.is_tested = question_.limits.has_global_batch() ||
+                       global_batch <= methods_[method].largest_tested_batch();
     Limits budget = question_.limits;
     budget.deadline.reset();
     found_.affordable = found_.affordable || within(budget, choice, &Value::value);
@@ -140,6 +153,16 @@ class Explorer {
 
 }  // namespace
 
+std::int64_t Method::largest_tested_batch() const {
+  if (convergence) return convergence->largest_tested_batch();
+  const Pilots& pilots = model.pilots();
+  std::int64_t largest = pilots.base_nodes * pilots.full.rbegin()->first;
+  if (!pilots.wide.empty()) largest = std::max(largest, pilots.nodes * pilots.wide.rbegin()->first);
+  for (const auto& [nodes, steps] : pilots.narrower)
+    largest = std::max(largest, nodes * steps.rbegin()->first);
+  return largest * pilots.devices;
+}
+
 std::int64_t Interims::count(std::int64_t steps, std::int64_t global_batch) const {
   if (every_steps == 0) return 0;
   const std::int64_t of_epoch = (epoch_samples + global_batch - 1) / global_batch;
@@ -162,18 +185,31 @@ std::variant<Choice, Unknown> run(const Method& method, const Setup& setup, doub
   const Pilots& pilots = method.model.pilots();
   const Beside& beside = method.beside;
   Choice choice{.setup = setup, .devices = std::int64_t(setup.nodes) * pilots.devices};
-  choice.steps = std::int64_t(std::ceil(samples / double(choice.global_batch())));
-  const double steps = double(choice.steps);
+  const auto& convergence = method.convergence;
+  if (convergence && !convergence->predicts(choice.global_batch()))
+    return Unknown{.why = fmt::format("only a global batch of {} has scores",
+                                      convergence->reached().front().global_batch),
+                   .pilot = "one full node with scores and another batch size"};
+  choice.samples =
+      convergence ? convergence->samples(choice.global_batch()) : Value{samples, samples, samples};
+  choice.steps = std::int64_t(std::ceil(choice.samples.value / double(choice.global_batch())));
+  const Value steps = choice.samples.times(double(choice.steps) / choice.samples.value);
+  const auto all_steps = [&](const Value& each) {
+    return convergence ? each.times(steps) : each.times(double(choice.steps));
+  };
+  const auto epoch_samples = double(beside.interims.epoch_samples);
+  const double epochs = convergence && epoch_samples > 0 ? choice.samples.value / epoch_samples : 1;
   const auto interims = double(beside.interims.count(choice.steps, choice.global_batch()));
   // What makes the steps vary also affects the start and the evaluations.
   const double varying = std::exp(pilots.variation);
   const auto rest = [&](Value Cost::* of) {
-    const Value evaluations = (beside.evaluation.*of).plus((beside.interim.*of).times(interims));
+    const Value evaluations =
+        (beside.evaluation.*of).times(epochs).plus((beside.interim.*of).times(interims));
     const Value sum = (beside.once.*of).plus(evaluations.times(1. / setup.nodes));
     return sum.covering(sum.value / varying, sum.value * varying);
   };
-  choice.seconds = step.seconds.times(steps).plus(rest(&Cost::seconds));
-  choice.joules = step.joules.times(steps).plus(rest(&Cost::joules)).times(setup.nodes);
+  choice.seconds = all_steps(step.seconds).plus(rest(&Cost::seconds));
+  choice.joules = all_steps(step.joules).plus(rest(&Cost::joules)).times(setup.nodes);
   return choice;
 }
 
@@ -218,10 +254,23 @@ std::vector<Choice> at_most(std::vector<Choice> front, std::size_t most, const L
   return front;
 }
 
+std::vector<Choice> shortlist(const std::vector<Choice>& choices, std::size_t most,
+                              const Limits& limits) {
+  std::vector<Choice> tested = choices, untested = worth_it(choices, limits);
+  std::erase_if(tested, std::not_fn(&Choice::is_tested));
+  std::erase_if(untested, std::mem_fn(&Choice::is_tested));
+  tested = at_most(worth_it(tested, limits), most - std::min(untested.size(), 2UZ), limits);
+  untested = at_most(std::move(untested), most - tested.size(), limits);
+  std::vector<Choice> both;
+  const auto seconds_of = [](const Choice& choice) { return choice.seconds.value; };
+  std::ranges::merge(tested, untested, std::back_inserter(both), {}, seconds_of, seconds_of);
+  return both;
+}
+
 std::optional<std::size_t> best(const std::vector<Choice>& choices, const Limits& limits) {
   std::optional<std::size_t> best;
   for (std::size_t i = 0; i < choices.size(); ++i) {
-    if (!choices[i].sure) continue;
+    if (!choices[i].sure || !choices[i].is_tested) continue;
     if (!best ||
         (!limits.fastest_is_best() && choices[i].joules.value < choices[*best].joules.value))
       best = i;

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "analysis/predict/plan/convergence.h"
 #include "analysis/predict/plan/model.h"
 
 namespace parajoule::plan {
@@ -44,6 +45,11 @@ struct Method {
   Beside beside = {};
   std::map<std::string, std::string> settings = {};  ///< of an experiment that uses it
   int group_size = 1;                                ///< divides the devices of every run
+  /// A plan to a target has it. `beside.evaluation` is then that of a single epoch.
+  std::optional<Convergence> convergence = {};
+
+  /// Returns the largest global batch that the pilot runs vouch for.
+  std::int64_t largest_tested_batch() const;
 };
 
 /// What a run may take; none: anything.
@@ -54,6 +60,7 @@ struct Limits {
   std::int64_t global_batch = std::numeric_limits<std::int64_t>::max();
 
   bool any() const { return deadline || energy || node_hours; }
+  bool has_global_batch() const { return global_batch != Limits().global_batch; }
   /// With a budget alone.
   bool fastest_is_best() const { return any() && !deadline; }
 };
@@ -78,6 +85,9 @@ struct Choice {
   Value seconds = {};
   Value joules = {};  ///< of all nodes
   bool sure = false;  ///< the whole interval is within the limits
+  /// The pilot runs or `Limits::global_batch` vouch for its global batch. No other run is the best.
+  bool is_tested = true;
+  Value samples = {};
 
   std::int64_t global_batch() const { return devices * setup.batch; }
   double device_hours() const { return double(devices) * seconds.value / 3600; }
@@ -97,7 +107,8 @@ struct Explored {
   std::vector<Choice> choices = {};  ///< likely within the limits; faster ones first
   std::vector<Unpredicted> unpredicted = {};
   int too_much = 0;                    ///< runs that are likely beyond a limit
-  std::optional<Choice> nearest = {};  ///< of those the one that exceeds the limits least
+  int failing = 0;                     ///< runs with a batch size that missed the target
+  std::optional<Choice> nearest = {};  ///< the run that exceeds the limits least
   bool affordable = false;             ///< some run is likely within all limits but the deadline
   std::set<int> nodes_without_whole_groups = {};
 };
@@ -105,7 +116,8 @@ struct Explored {
 /// The largest share of a limit that a run takes, by this end of its intervals; 1 is the limit.
 double share_of_limits(const Limits& limits, const Choice& choice, double Value::* bound);
 
-/// The whole run `setup` of a method, or why it cannot be told.
+/// The whole run `setup` of a method, or why it cannot be told. A method with a convergence
+/// knows its own samples.
 std::variant<Choice, Unknown> run(const Method& method, const Setup& setup, double samples);
 
 /// Every combination of methods, nodes, batches and caps. Throws Error{usage} if they are too many.
@@ -122,5 +134,10 @@ std::optional<std::size_t> best(const std::vector<Choice>& choices, const Limits
 /// At most `most` of them: the fastest, the cheapest, the best, and of the others those that save
 /// most.
 std::vector<Choice> at_most(std::vector<Choice> front, std::size_t most, const Limits& limits);
+
+/// Returns at most `most` of `choices`, by time: the tested ones that are worth it, and at least
+/// two untested ones if they would be.
+std::vector<Choice> shortlist(const std::vector<Choice>& choices, std::size_t most,
+                              const Limits& limits);
 
 }  // namespace parajoule::plan

@@ -73,6 +73,16 @@ TEST(Choices, HaveWholeGroups) {
   EXPECT_THAT(all.nodes_without_whole_groups, testing::ElementsAre(1, 3));
 }
 
+// The largest pilot runs have a global batch of 1024.
+TEST(Choices, RecommendNoLargerGlobalBatchThanThatOfThePilotRuns) {
+  Question question = large_run();
+  question.limits.global_batch = plan::Limits().global_batch;
+  const auto rows = plan::shortlist(plan::explore(made_up(), question).choices, 7, question.limits);
+  for (const Choice& row : rows) EXPECT_EQ(row.is_tested, row.global_batch() <= 1024);
+  EXPECT_EQ(rows.front().setup.nodes, 64);
+  EXPECT_EQ(rows.at(plan::best(rows, question.limits).value()).global_batch(), 1024);
+}
+
 TEST(Choices, AreWorthTheirTime) {
   const Explored all = plan::explore(made_up(), large_run());
   const auto choices = plan::worth_it(all.choices, large_run().limits);

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <cmath>
+#include <limits>
+#include <span>
 #include <tuple>
 #include <utility>
 
@@ -10,6 +12,7 @@
 
 #include "base/error.h"
 #include "base/file_kind.h"
+#include "base/parse.h"
 #include "base/plain_file.h"
 #include "base/tables/cells.h"
 #include "base/tables/lines.h"
@@ -32,7 +35,14 @@ constexpr tables::Column all[] = {{"method"},
                                   {"power_cap_watts", number, "W"},
                                   {"step_seconds", number, "s"},
                                   {"node_watts", number, "W"},
-                                  {"start_seconds", number, "s"}};
+                                  {"start_seconds", number, "s"},
+                                  {"learning_rate"},
+                                  {"steps", number},
+                                  {"validation_loss", number},
+                                  {"validation_error", number},
+                                  {"score", number}};
+/// Only a plan to a target reads the columns from here on.
+constexpr auto of_learning = std::ranges::find(all, "learning_rate", &tables::Column::name);
 }  // namespace pilot_columns
 
 bool names_pilot_columns(std::string_view line) {
@@ -65,7 +75,7 @@ bool resembles(const std::string& name, std::string_view known) {
 }
 
 void check_names(const std::vector<std::string>& names, const std::string& file) {
-  for (const tables::Column& known : pilot_columns::all) {
+  for (const tables::Column& known : std::span(pilot_columns::all, pilot_columns::of_learning)) {
     if (std::ranges::contains(names, known.name)) continue;
     for (const std::string& name : names)
       if (resembles(name, known.name))
@@ -162,6 +172,22 @@ void check_training_power(const std::vector<Pilot>& pilots) {
                                       pilot.source, power.value, *idle));
 }
 
+void add_scores(const tables::Cells& row, Pilot& pilot) {
+  if (const std::string* rate = row.text("learning_rate")) pilot.learning_rate = *rate;
+  if (!row.text("steps")) return;
+  for (const std::string name : {"validation_loss", "validation_error", "score"}) {
+    const std::string* cell = row.text(name);
+    if (!cell) continue;
+    const std::string word = base::lower_case(*cell);
+    const double steps = row.positive("steps");
+    const double value = word == "nan" || word == "inf" ? std::numeric_limits<double>::quiet_NaN()
+                                                        : row.number(name).value();
+    pilot.scores.push_back(
+        {name,
+         {{.steps = steps, .samples = steps * double(pilot.global_batch()), .value = value}}});
+  }
+}
+
 Pilot pilot_in(const tables::Cells& row) {
   Pilot pilot{.source = row.place};
   if (const std::string* method = row.text("method")) pilot.method = *method;
@@ -184,6 +210,13 @@ Pilot pilot_in(const tables::Cells& row) {
     pilot.power[energy::Label::measured] = base::Watts{row.positive("node_watts")};
   if (row.number("start_seconds").value_or(0) != 0)
     pilot.once = base::Seconds(row.positive("start_seconds"));
+  constexpr double largest_global_batch = 1e15;
+  if (double(pilot.batch) * pilot.nodes * pilot.devices > largest_global_batch)
+    throw base::Error(base::Fault::input,
+                      row.place +
+                          ": nodes, devices_per_node and local_batch_size make a global "
+                          "batch above 1e15");
+  add_scores(row, pilot);
   return pilot;
 }
 

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "analysis/predict/plan/choices.h"
+#include "analysis/predict/plan/learning.h"
 #include "analysis/predict/plan/pilot.h"
 #include "base/tables/notation.h"
 
@@ -51,6 +52,8 @@ struct Wanted {
   std::vector<std::string> with_servers = {};  ///< names of methods that cannot be predicted
   std::vector<std::string> strategies = {};    ///< names of all methods that an experiment may have
   bool in_steps = false;  ///< its length is given so, which needs no samples of the pilot runs
+  std::optional<Target> target = {};
+  std::optional<double> target_samples = {};  ///< see `learning_of`
 };
 
 struct Known {
@@ -66,6 +69,7 @@ struct Known {
   std::set<std::string> unread_columns = {};  ///< of tables of pilot runs
   std::set<std::string> differing_keys = {};  ///< from the experiment, at an unknown cost
   bool counted = true;                        ///< as of its pilot runs
+  std::optional<Goal> goal = {};              ///< With it, each method has a convergence.
 };
 
 std::variant<Known, Unknown> known_by(const Gathered& gathered, const Wanted& wanted);

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "analysis/predict/plan/learning_text.h"
 #include "base/parse.h"
 #include "base/plain_file.h"
 #include "base/text.h"
@@ -67,6 +68,26 @@ void set(toml::table& table, const std::string& key, const std::string& value) {
   place->insert_or_assign(last, *one.get("value"));
 }
 
+/// The run stops at the target. Its epochs stay, because the schedule of the learning rate depends
+/// on them, unless the run may need more.
+void aim_at(const Target& target, const Choice& choice, const Method& method, toml::table& table) {
+  table.erase("target_loss");
+  table.erase("target_error");
+  if (target.kind == Target::Kind::named)
+    throw base::Error(
+        base::Fault::usage,
+        "--write needs --target-loss or --target-error, at which the trainer can stop");
+  table.insert_or_assign(target.kind == Target::Kind::loss ? "target_loss" : "target_error",
+                         target.value);
+  const auto lengthen = [&](const char* key, std::int64_t samples_of_each) {
+    const auto needed = std::int64_t(std::ceil(choice.samples.high / double(samples_of_each)));
+    table.insert_or_assign(key, std::max(needed, table[key].value_or(std::int64_t(1))));
+  };
+  if (method.beside.interims.epoch_samples > 0)
+    lengthen("epochs", method.beside.interims.epoch_samples);
+  if (table["steps"].value_or(0) > 0) lengthen("steps", choice.global_batch());
+}
+
 std::string heading(const Answer& answer, std::size_t row) {
   const Choice& choice = answer.table.at(row);
   std::string text = fmt::format(
@@ -91,6 +112,9 @@ std::vector<std::string> left_to_do(const Answer& answer, std::size_t row) {
         fmt::format("devices limited to {0} MHz: sbatch --gpu-freq={0}", *choice.setup.cap));
   else if (choice.setup.cap)
     lines.push_back(fmt::format("devices limited to {0} W: nvidia-smi -pl {0}", *choice.setup.cap));
+  if (method.convergence)
+    if (const std::string rates = learning_rates_text(*method.convergence); !rates.empty())
+      lines.push_back("a learning rate like the best of the pilot runs: " + rates);
   // A table has only the name of a method, and options only as a part of that.
   const bool options = method.name.contains(',');
   if (!method.name.empty() && method.settings.size() < (options ? 2 : 1))
@@ -164,7 +188,10 @@ std::string planned_experiment(const Experiment& experiment, const Answer& answe
   table.erase("global_batch_size");
   const auto& epochs = answer.question.epochs;
   if (epochs) table.insert_or_assign("epochs", *epochs);
-  if (epochs || table.contains("steps")) table.insert_or_assign("steps", choice.steps);
+  if (answer.known.goal)
+    aim_at(answer.known.goal->target, choice, answer.known.methods[choice.method], table);
+  else if (epochs || table.contains("steps"))
+    table.insert_or_assign("steps", choice.steps);
   table.insert_or_assign("ranks", choice.devices);
   table.insert_or_assign("local_batch_size", choice.setup.batch);
   std::ostringstream work;

@@ -284,6 +284,23 @@ int group_size_of(const Pilot& pilot, const Wanted& wanted) {
                                 : std::max(1, base::parse_number<int>(size->second).value_or(1));
 }
 
+/// Gives each method its convergence, and leaves out those that have none.
+std::optional<Unknown> add_learning(const std::vector<const Pilot*>& runs, const Wanted& wanted,
+                                    Known& known) {
+  auto learning = learning_of(runs, *wanted.target, wanted.target_samples);
+  if (!learning) return learning.error();
+  known.goal = learning->goal;
+  known.left_out.append_range(learning->remarks);
+  for (Method& method : known.methods)
+    if (learning->methods.contains(method.name))
+      method.convergence = learning->methods.at(method.name);
+    else
+      known.left_out.push_back(fmt::format("those of {}: none shows when it reached {}",
+                                           method.name, known.goal->compared.text()));
+  std::erase_if(known.methods, [](const Method& method) { return !method.convergence; });
+  return {};
+}
+
 /// Goes from many pilot runs to methods.
 class Assembly {
  public:
@@ -335,6 +352,8 @@ class Assembly {
     if (known_.methods.empty())
       return Unknown{.why = "no pilot run without a power cap has an energy",
                      .pilot = "one full node with the local batch size of the experiment"};
+    if (wanted_.target)
+      if (auto why = add_learning(used_, wanted_, known_)) return *why;
     return std::move(known_);
   }
 
@@ -501,6 +520,7 @@ class Assembly {
     });
     double traffic = 0;
     for (const Pilot* run : runs) {
+      used_.push_back(run);
       known_.sources.push_back(run->source);
       traffic = std::max(traffic, run->traffic);
       known_.programs = known_.programs || of_program(*run);
@@ -521,6 +541,7 @@ class Assembly {
   const Wanted& wanted_;
   std::vector<const Pilot*> runs_;
   std::vector<const Pilot*> idle_;
+  std::vector<const Pilot*> used_;
   int devices_ = 1;
   double no_cap_ = 0;
   std::optional<base::Watts> idle_power_;

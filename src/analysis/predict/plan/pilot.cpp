@@ -184,6 +184,39 @@ bool is_count(std::string_view word) {
   return !word.empty() && word.find_first_not_of("0123456789") == word.npos;
 }
 
+/// Returns `lr` for `--lr` and `optimizer.lr`, and `learningrate` for `--learning-rate`.
+std::string bare_option(std::string option) {
+  option.erase(0, option.rfind('.') + 1);
+  std::erase_if(option, [](char sign) { return sign == '-' || sign == '_'; });
+  return option;
+}
+
+bool is_rate_option(const std::string& option) {
+  const std::string bare = bare_option(option);
+  return bare == "lr" || bare == "learningrate";
+}
+
+/// Calls `take` with each option of a command and the word that ends with its value. The value
+/// begins at the given place in that word.
+void each_option(std::vector<std::string>& words, const auto& take) {
+  for (std::size_t at = 1; at < words.size(); ++at) {
+    const std::string& before = words[at - 1];
+    if (const std::size_t equals = words[at].find('='); equals != std::string::npos)
+      take(words[at].substr(0, equals), words[at], equals + 1);
+    else
+      take(before.starts_with('-') && !before.contains('=') ? before : "", words[at], 0);
+  }
+}
+
+std::string learning_rate_in(const store::Run& run) {
+  std::vector<std::string> words = base::shell_words(run.command);
+  std::string rate;
+  each_option(words, [&](const std::string& option, const std::string& word, std::size_t begin) {
+    if (is_rate_option(option)) rate = word.substr(begin);
+  });
+  return rate;
+}
+
 /// `--batch-size`, `data.batch_size`, `-b`; not `--batch-norm` or `--eval-batch-size`.
 bool is_batch_option(std::string option) {
   std::erase_if(option, [](char sign) { return sign == '-' || sign == '_'; });
@@ -241,6 +274,7 @@ std::variant<Pilot, std::string> command_pilot(const run::Run& run, Pilot pilot)
   pilot.batch = steady.median_batch;
   pilot.method = program_name(run.header, pilot.counted ? pilot.batch : 0);
   pilot.settings["model"] = program_model;
+  pilot.learning_rate = learning_rate_in(run.header);
   add_steps(run, pilot);
   // A command that was ended from outside may have hung after its last step.
   const Seconds begin = run.nodes.empty() ? Seconds(0) : run.nodes.front().account.span.begin;
@@ -265,6 +299,7 @@ std::optional<double> number_of(const experiment::Recorded& settings, const std:
 std::variant<Pilot, std::string> pilot_of(const run::Run& run) {
   Pilot pilot{.source = run.file.string(), .settings = settings_in(run)};
   pilot.machine = machine_of(run);
+  pilot.scores = run.job.scores();
   if (run.saves_energy()) return "its power limits varied under --save-energy";
   if (auto why = add_clock(run.configuration.slurm_gpu_frequency, pilot)) return *why;
   if (run.job.attempts.size() > 1)
@@ -281,6 +316,8 @@ std::variant<Pilot, std::string> pilot_of(const run::Run& run) {
   if (auto why = place_ranks(run, pilot)) return *why;
 
   pilot.method = method_of(run.settings);
+  if (pilot.settings.contains("learning_rate"))
+    pilot.learning_rate = pilot.settings.at("learning_rate");
   pilot.batch = std::int64_t(run.configuration.local_batch_size.value_or(0));
   if (pilot.batch == 0) return "does not say its local batch size";
   add_steps(run, pilot);
@@ -301,19 +338,15 @@ std::string program_name(const store::Run& run, std::int64_t batch) {
   std::vector<std::string> words = base::shell_words(run.command);
   if (words.empty() || run.name != std::filesystem::path(words.front()).filename()) return run.name;
   words = without_launcher(std::move(words));
-  for (std::size_t at = 1; batch > 0 && at < words.size(); ++at) {
-    std::string& word = words[at];
-    const std::string& before = words[at - 1];
-    const std::size_t equals = word.find('=');
-    if (equals != word.npos) {
-      if (is_batch_option(word.substr(0, equals)) && is_count(word.substr(equals + 1)))
-        word = word.substr(0, equals) + "=N";
-      continue;
-    }
-    const bool of_option = before.starts_with('-') && !before.contains('=');
-    if (of_option ? is_batch_option(before) && is_count(word) : word == std::to_string(batch))
-      word = "N";
-  }
+  each_option(words, [&](const std::string& option, std::string& word, std::size_t begin) {
+    const std::string value = word.substr(begin);
+    const bool is_batch =
+        batch > 0 && (option.empty() ? value == std::to_string(batch)
+                                     : is_batch_option(option) && is_count(value));
+    const bool costs_nothing = (is_rate_option(option) || bare_option(option) == "seed") &&
+                               base::parse_number<double>(value);
+    if (is_batch || costs_nothing) word.replace(begin, value.size(), "N");
+  });
   return base::shell_command(words);
 }
 

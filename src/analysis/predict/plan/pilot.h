@@ -55,6 +55,10 @@ struct Pilot {
   bool counted = true;  ///< false: its samples are not known, and a step counts as a batch of 1
   std::optional<WholeRun> whole = {};  ///< none for a row of a table
   std::optional<double> clock = {};    ///< the megahertz of Slurm's --gpu-freq
+  run::Scores scores = {};
+  std::string learning_rate = {};  ///< It stands as the user wrote it, and is empty if unknown.
+
+  std::int64_t global_batch() const { return batch * nodes * devices; }
 };
 
 experiment::Recorded settings_in(const run::RunFacts& run);
@@ -72,8 +76,8 @@ std::variant<Pilot, std::string> pilot_of(const run::Run& run);
 bool of_program(const Pilot& pilot);
 
 /// What runs must have in common to count as one method: their `--name`, or without one the script
-/// and its arguments, with N for batch sizes if `batch` is known. The options of its launcher do
-/// not count.
+/// and its arguments, with N for learning rates and seeds, and for batch sizes if `batch` is known.
+/// The options of its launcher do not count.
 std::string program_name(const store::Run& run, std::int64_t batch);
 
 }  // namespace parajoule::plan

@@ -118,6 +118,8 @@ TEST(ProgramName, IsTheScriptWithoutLauncherAndBatchSize) {
   EXPECT_EQ(name_of("job.sh", "./job.sh --batch-norm 1 --eval_batch_size=64 --num-batches 64"),
             "./job.sh --batch-norm 1 --eval_batch_size=64 --num-batches 64");
   EXPECT_EQ(name_of("job.sh", "./job.sh -b 32"), "./job.sh -b N");
+  EXPECT_EQ(name_of("job.sh", "./job.sh --lr 3e-4 optimizer.lr=0.1 --seed 2 --lr-decay 0.5"),
+            "./job.sh --lr N optimizer.lr=N --seed N --lr-decay 0.5");
 }
 
 TEST(ProgramName, IsTheOneThatWasGiven) {

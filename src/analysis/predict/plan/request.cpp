@@ -56,7 +56,7 @@ double samples_of(const Planned& planned) {
   if (planned.training_set == 0)
     throw base::Error(base::Fault::usage,
                       "--samples is missing: how many samples the run trains on, over all epochs; "
-                      "or give --steps");
+                      "or give --steps or --target-loss");
   const double all =
       double(planned.training_set) * number_of(planned.settings, "epochs").value_or(1);
   const double steps = number_of(planned.settings, "steps").value_or(0);
@@ -82,7 +82,7 @@ std::string amount_text(double kwh, double each, hardware::Tariff::Of of,
 
 hardware::Moment latest_end(const Answer& answer, const hardware::Tariff& tariff,
                             hardware::Moment earliest) {
-  const Value& seconds = answer.table.at(answer.best.value_or(0)).seconds;
+  const Value& seconds = answer.table.at(answer.row_in_focus()).seconds;
   const auto& deadline = answer.question.limits.deadline;
   // What the run may take longer than is likely must still fit.
   return deadline ? earliest + deadline->count() - (seconds.high - seconds.value) : tariff.last();
@@ -122,6 +122,17 @@ std::vector<double> watts_in(std::string_view option, std::string_view text) {
   return sorted(std::move(all));
 }
 
+std::optional<Target> target_of(const Request& request) {
+  if (!request.target_score.empty()) return named_target("--target-score", request.target_score);
+  const auto value = request.target_loss ? request.target_loss : request.target_error;
+  if (!value) return {};
+  if (!std::isfinite(*value))
+    throw refused(request.target_loss ? "--target-loss" : "--target-error",
+                  fmt::format("{}", *value), "must be a finite number");
+  return Target{.kind = request.target_loss ? Target::Kind::loss : Target::Kind::error,
+                .value = *value};
+}
+
 Question question_of(const Request& request, const Planned& planned) {
   require_positive("--samples", request.samples);
   if (request.samples && *request.samples < 1)
@@ -135,8 +146,10 @@ Question question_of(const Request& request, const Planned& planned) {
     throw base::Error(base::Fault::usage,
                       "--steps is for pilot runs without an experiment; set steps in its file");
   Question question{.steps = request.steps};
-  if (!request.steps) question.samples = request.samples ? *request.samples : samples_of(planned);
-  if (request.samples && planned.training_set > 0)
+  const bool has_target = target_of(request).has_value();
+  if (!request.steps && !has_target)
+    question.samples = request.samples ? *request.samples : samples_of(planned);
+  if (request.samples && !has_target && planned.training_set > 0)
     question.epochs = std::int64_t(std::ceil(*request.samples / double(planned.training_set)));
   for (const std::int64_t nodes : counts_in("--nodes", request.nodes)) {
     constexpr std::int64_t most = 1'000'000;
@@ -161,9 +174,11 @@ Question question_of(const Request& request, const Planned& planned) {
 Wanted wanted_of(const Request& request, const Planned& planned) {
   require_positive("--network", request.network);
   Wanted wanted{.settings = planned.settings, .in_steps = request.steps.has_value()};
+  wanted.target = target_of(request);
+  wanted.target_samples = request.samples;
   if (planned.training_set > 0) {
     const double samples = request.samples ? *request.samples : samples_of(planned);
-    wanted.evaluations = int(std::ceil(samples / double(planned.training_set)));
+    wanted.evaluations = wanted.target ? 1 : int(std::ceil(samples / double(planned.training_set)));
     wanted.interims = {.every_steps = std::int64_t(
                            number_of(planned.settings, "evaluate_every_steps").value_or(0)),
                        .epoch_samples = planned.training_set};
@@ -177,8 +192,7 @@ Question completed(Question question, const Request& request, const Known& known
   if (!request.nodes_given)
     question.nodes = {fewest(*std::ranges::min_element(known.methods, {}, fewest))};
   if (!question.steps) return question;
-  const bool limited = question.limits.global_batch != Limits().global_batch;
-  if (!known.counted && (limited || !question.batches.empty()))
+  if (!known.counted && (question.limits.has_global_batch() || !question.batches.empty()))
     throw base::Error(base::Fault::usage,
                       "--batches and --max-global-batch need the samples of the pilot runs; "
                       "measure them with --samples-per-step");
@@ -205,6 +219,9 @@ std::string cannot_tell(const Unknown& unknown) {
 std::string nothing_left(const Answer& answer) {
   const auto& nearest = answer.explored.nearest;
   if (std::string why = broken_groups_text(answer); !nearest && !why.empty()) return why;
+  if (!nearest && answer.explored.failing > 0)
+    return fmt::format("pilot runs with such batch sizes did not reach {}",
+                       answer.known.goal.value().compared.text());
   if (!nearest) return "no run has a global batch as small as --max-global-batch";
   const Limits& limits = answer.question.limits;
   const bool only_time = !limits.energy && !limits.node_hours;
@@ -227,7 +244,7 @@ std::string nothing_left(const Answer& answer) {
 std::optional<hardware::Start> best_start(const Answer& answer, const hardware::Tariff& tariff,
                                           hardware::Moment earliest) {
   if (const auto always = tariff.always()) return hardware::Start{earliest, *always, always};
-  const double seconds = answer.table.at(answer.best.value_or(0)).seconds.value;
+  const double seconds = answer.table.at(answer.row_in_focus()).seconds.value;
   return hardware::cheapest_start(
       tariff, seconds, earliest,
       std::max(latest_end(answer, tariff, earliest), earliest + seconds));
@@ -235,7 +252,7 @@ std::optional<hardware::Start> best_start(const Answer& answer, const hardware::
 
 std::string start_text(const Answer& answer, const hardware::Tariff& tariff,
                        hardware::Tariff::Of of, hardware::Moment earliest) {
-  const std::size_t row = answer.best.value_or(0);
+  const std::size_t row = answer.row_in_focus();
   const Choice& choice = answer.table.at(row);
   const double kwh = choice.joules.value / 3.6e6;
   const auto amount = [&](double each) { return amount_text(kwh, each, of, tariff.currency()); };

@@ -37,7 +37,13 @@ struct Request {
   std::optional<double> network = {};      ///< GB a second of a node
   std::optional<std::int64_t> steps = {};  ///< instead of samples
   bool nodes_given = false;
+  std::optional<double> target_loss = {};
+  std::optional<double> target_error = {};
+  std::string target_score = {};  ///< It is `NAME>=VALUE`, `NAME<=VALUE` or empty.
 };
+
+/// Throws Error{usage} that names the option.
+std::optional<Target> target_of(const Request& request);
 
 /// What an experiment says of itself.
 struct Planned {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <cmath>
 #include <string>
 
 #include "runs/terminal/energy_unit.h"
@@ -16,6 +17,14 @@ struct Value {
 
   bool covers(double measured) const { return low <= measured && measured <= high; }
   Value times(double factor) const { return {value * factor, low * factor, high * factor}; }
+  /// The errors of the two positive factors are taken to be independent.
+  Value times(const Value& other) const {
+    const auto spread = [&](double Value::* bound) {
+      return std::exp(
+          std::hypot(std::log(this->*bound / value), std::log(other.*bound / other.value)));
+    };
+    return Value{1, 1 / spread(&Value::low), spread(&Value::high)}.times(value * other.value);
+  }
   Value plus(double exactly) const { return {value + exactly, low + exactly, high + exactly}; }
   Value plus(const Value& other) const {
     return {value + other.value, low + other.low, high + other.high};

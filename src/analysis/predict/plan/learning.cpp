@@ -1,0 +1,284 @@
+#include "analysis/predict/plan/learning.h"
+
+#include <algorithm>
+#include <cmath>
+#include <filesystem>
+#include <functional>
+#include <limits>
+#include <numeric>
+#include <ranges>
+#include <set>
+#include <span>
+#include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "base/text.h"
+
+namespace parajoule::plan {
+namespace {
+
+constexpr double never = std::numeric_limits<double>::infinity();
+
+/// A run's first evaluation says when it reached a score only if it is this close to that score.
+constexpr double largest_overshoot = 0.02;
+/// Batch sizes are compared at an easier score if that lets another one take part, and takes at
+/// least this share of the samples.
+constexpr double least_share_of_samples = 0.5;
+
+/// The scores of a pilot run, without those of the untrained model.
+struct ScoredRun {
+  const Pilot* pilot;
+  std::span<const run::ScorePoint> points;
+
+  double best_score(const Target& target) const {
+    const auto rank = [&](const run::ScorePoint& point) { return target.rank_of(point.value); };
+    return std::ranges::min(points, {}, rank).value;
+  }
+
+  /// Returns `never` if the run ended before the target, and nothing if it is unknown when the run
+  /// passed it.
+  std::optional<double> samples_to(const Target& target) const {
+    const auto after = std::ranges::find_if(
+        points, [&](const run::ScorePoint& point) { return target.is_met_by(point.value); });
+    if (after == points.end()) return never;
+    if (after == points.begin()) {
+      const double overshoot = std::abs(after->value - target.value);
+      if (overshoot > largest_overshoot * std::abs(target.value)) return {};
+      return after->samples;
+    }
+    const run::ScorePoint& before = *std::prev(after);
+    if (!std::isfinite(before.value)) return after->samples;
+    return std::lerp(before.samples, after->samples,
+                     (before.value - target.value) / (before.value - after->value));
+  }
+};
+
+using ScoredRuns = std::vector<ScoredRun>;
+using RunsByBatch = std::map<std::int64_t, ScoredRuns>;
+using RunsByMethod = std::map<std::string, RunsByBatch>;
+
+RunsByMethod scored_runs(const std::vector<const Pilot*>& pilots, const Target& target) {
+  RunsByMethod methods;
+  for (const Pilot* pilot : pilots) {
+    const run::ScoreSeries* series = target.series_in(pilot->scores);
+    if (!series) continue;
+    const auto trained =
+        std::ranges::upper_bound(series->points, 0.0, {}, &run::ScorePoint::samples);
+    if (trained != series->points.end())
+      methods[pilot->method][pilot->global_batch()].push_back(
+          {pilot, {trained, series->points.end()}});
+  }
+  return methods;
+}
+
+/// The pooled standard deviation of the logarithms of the samples of repeats.
+struct SeedScatter {
+  double squares = 0, freedom = 0;
+
+  void add(const std::vector<double>& logarithms) {
+    const auto count = double(logarithms.size());
+    const double mean = std::ranges::fold_left(logarithms, 0.0, std::plus()) / count;
+    for (const double logarithm : logarithms) squares += std::pow(logarithm - mean, 2);
+    freedom += count - 1;
+  }
+  double deviation() const { return freedom > 0 ? std::sqrt(squares / freedom) : 0; }
+};
+
+/// Returns the logarithms of the samples that repeats took, the least first, or nothing if half of
+/// them missed the target. A run that ended sooner than all that reached it says nothing.
+std::vector<double> logarithms_of_repeats(const ScoredRuns& repeats, const Target& target) {
+  std::vector<double> logarithms;
+  for (const ScoredRun& run : repeats)
+    if (const double samples = run.samples_to(target).value_or(never); samples < never)
+      logarithms.push_back(std::log(samples));
+  if (logarithms.empty()) return {};
+  std::ranges::sort(logarithms);
+  const auto misses = std::ranges::count_if(repeats, [&](const ScoredRun& run) {
+    return run.samples_to(target) == never && std::log(run.points.back().samples) >= logarithms[0];
+  });
+  if (misses >= std::ssize(logarithms)) return {};
+  return logarithms;
+}
+
+/// Returns the median of the repeats with the best learning rate. All runs have one batch size.
+std::optional<Progress> progress_of(const ScoredRuns& runs, const Target& target,
+                                    SeedScatter* scatter = nullptr) {
+  std::map<std::string, ScoredRuns> by_rate;
+  for (const ScoredRun& run : runs) by_rate[run.pilot->learning_rate].push_back(run);
+  std::optional<Progress> best;
+  std::vector<double> best_logarithms;
+  for (const auto& [rate, repeats] : by_rate) {
+    std::vector<double> logarithms = logarithms_of_repeats(repeats, target);
+    const std::size_t count = logarithms.size();
+    if (count == 0) continue;
+    const double median =
+        std::exp(std::midpoint(logarithms[(count - 1) / 2], logarithms[count / 2]));
+    if (best && best->samples <= median) continue;
+    best = {.global_batch = runs.front().pilot->global_batch(),
+            .samples = median,
+            .runs = int(count),
+            .learning_rate = rate};
+    best_logarithms = std::move(logarithms);
+  }
+  if (best && scatter) scatter->add(best_logarithms);
+  return best;
+}
+
+std::vector<Progress> reached_by(const RunsByBatch& batches, const Target& target,
+                                 SeedScatter* scatter = nullptr) {
+  std::vector<Progress> reached;
+  for (const ScoredRuns& runs : batches | std::views::values)
+    if (auto progress = progress_of(runs, target, scatter)) reached.push_back(*std::move(progress));
+  return reached;
+}
+
+/// Returns the batch sizes at which no run came to the target, each with its longest run.
+std::vector<Progress> stopped_before(const RunsByBatch& batches, const Target& target) {
+  std::vector<Progress> stopped;
+  for (const auto& [batch, runs] : batches) {
+    if (progress_of(runs, target)) continue;
+    Progress longest{.global_batch = batch};
+    for (const ScoredRun& run : runs)
+      if (run.samples_to(target) == never)
+        longest.samples =
+            std::max(longest.samples,
+                     std::isfinite(run.points.back().value) ? run.points.back().samples : never);
+    stopped.push_back(longest);
+  }
+  return stopped;
+}
+
+/// Returns the target, and the easier scores with which pilot runs ended, the hardest first.
+std::vector<Target> candidates(const RunsByMethod& methods, const Target& target) {
+  constexpr std::size_t most_candidates = 200;  // Each takes a pass over all scores.
+  std::map<double, double> scores = {{target.rank_of(target.value), target.value}};
+  for (const RunsByBatch& batches : methods | std::views::values)
+    for (const ScoredRun& run : batches | std::views::values | std::views::join)
+      if (const double score = run.best_score(target);
+          std::isfinite(score) && !target.is_met_by(score))
+        scores[target.rank_of(score)] = score;
+  return scores | std::views::values |
+         std::views::stride(1 + (scores.size() - 1) / most_candidates) |
+         std::views::transform([&](double score) { return target.at(score); }) |
+         std::ranges::to<std::vector>();
+}
+
+/// Returns the hardest score that some method reached with two batch sizes, or a slightly easier
+/// one that more batch sizes reached. The target itself is never given up.
+std::optional<Target> compared_score(const RunsByMethod& methods, const Target& target) {
+  std::optional<Target> chosen;
+  std::size_t most_batches = 0;
+  const ScoredRuns* reference = nullptr;
+  double least_samples = 0;
+  for (const Target& candidate : candidates(methods, target)) {
+    std::size_t batches_in_all = 0;
+    bool has_pair = false;
+    for (const RunsByBatch& batches : methods | std::views::values) {
+      const std::vector<Progress> reached = reached_by(batches, candidate);
+      batches_in_all += reached.size();
+      if (reached.size() < 2) continue;
+      has_pair = true;
+      if (reference) continue;
+      reference = &batches.at(reached.front().global_batch);
+      least_samples = least_share_of_samples * reached.front().samples;
+    }
+    if (!has_pair || batches_in_all <= most_batches) continue;
+    if (candidate.value == target.value) return target;
+    const auto progress = progress_of(*reference, candidate);
+    if (!progress || progress->samples < least_samples) break;
+    chosen = candidate;
+    most_batches = batches_in_all;
+  }
+  return chosen;
+}
+
+/// The target takes `factor` times the samples of the compared score, at this batch size.
+struct Extension {
+  double factor;
+  std::int64_t global_batch;
+};
+
+void extend_to_target(const RunsByMethod& runs, std::optional<double> samples, Learning& learning) {
+  std::map<std::string, Extension> extensions;
+  for (const auto& [name, convergence] : learning.methods) {
+    std::vector<Progress> known = reached_by(runs.at(name), learning.goal.target);
+    if (samples) known = {{convergence.reached().front().global_batch, *samples}};
+    std::erase_if(known,
+                  [&](const Progress& each) { return !convergence.predicts(each.global_batch); });
+    if (known.empty()) continue;
+    const std::int64_t batch = known.front().global_batch;
+    extensions[name] = {known.front().samples / convergence.samples(batch).value, batch};
+  }
+  learning.goal.is_length_known = !extensions.empty();
+  if (extensions.empty()) return;
+  // The given samples are those of the method that learns fastest, so the others keep their lag.
+  const Extension common =
+      std::ranges::max(extensions | std::views::values, {}, &Extension::factor);
+  for (auto& [name, convergence] : learning.methods) {
+    const Extension& own = !samples && extensions.contains(name) ? extensions.at(name) : common;
+    convergence.extend(own.factor, own.global_batch);
+  }
+}
+
+std::vector<std::string> overshooting_runs(const RunsByMethod& methods, const Goal& goal) {
+  std::vector<std::string> remarks;
+  for (const RunsByBatch& batches : methods | std::views::values)
+    for (const ScoredRun& run : batches | std::views::values | std::views::join)
+      if (!run.samples_to(goal.compared) && run.samples_to(goal.target).value_or(never) == never)
+        remarks.push_back(
+            fmt::format("{}: its first score, {:.4g}, does not tell when it reached {}",
+                        std::filesystem::path(run.pilot->source).filename().string(),
+                        run.points.front().value, goal.compared.text()));
+  return remarks;
+}
+
+Unknown without_scores(const std::vector<const Pilot*>& pilots, const Target& target) {
+  std::set<std::string> names;
+  for (const Pilot* pilot : pilots)
+    for (const run::ScoreSeries& series : pilot->scores) names.insert(base::shown(series.name));
+  const std::string others =
+      names.empty() ? "none has a score" : fmt::format("they have {}", fmt::join(names, ", "));
+  return {.why = fmt::format("no pilot run tells of {}: {}", target.text(), others),
+          .pilot =
+              "one full node that calls parajoule.score, or add its steps and score to the "
+              "table"};
+}
+
+Unknown without_comparison(const RunsByMethod& methods, const Target& target) {
+  const RunsByBatch& batches = methods.begin()->second;
+  if (std::ranges::all_of(methods, [](const auto& method) { return method.second.size() == 1; }))
+    return {.why = fmt::format("only pilot runs with a global batch of {} have scores",
+                               batches.begin()->first),
+            .pilot = "one full node with four times that batch size, or a quarter of it"};
+  return {.why = fmt::format("the scores do not show when two batch sizes reached {}, or the same "
+                             "easier score",
+                             target.text()),
+          .pilot =
+              "one full node for each batch size, which evaluates often and stops at the same "
+              "score"};
+}
+
+}  // namespace
+
+std::expected<Learning, Unknown> learning_of(const std::vector<const Pilot*>& pilots,
+                                             const Target& target, std::optional<double> samples) {
+  const RunsByMethod runs = scored_runs(pilots, target);
+  if (runs.empty()) return std::unexpected(without_scores(pilots, target));
+  const std::optional<Target> compared = compared_score(runs, target);
+  if (!compared) return std::unexpected(without_comparison(runs, target));
+  Learning learning{.goal = {.target = target, .compared = *compared}};
+  for (const auto& [name, batches] : runs) {
+    SeedScatter scatter;
+    std::vector<Progress> reached = reached_by(batches, *compared, &scatter);
+    if (!reached.empty())
+      learning.methods.try_emplace(name, std::move(reached), stopped_before(batches, *compared),
+                                   scatter.deviation());
+  }
+  if (samples || compared->value != target.value) extend_to_target(runs, samples, learning);
+  learning.remarks = overshooting_runs(runs, learning.goal);
+  return learning;
+}
+
+}  // namespace parajoule::plan
