@@ -11,8 +11,9 @@ if(NOT PARAJOULE_SANITIZE)
   check_linker_flag(CXX "-static-libstdc++;-static-libgcc" HAS_STATIC_LIBSTDCXX)
 endif()
 
-# Built with a glibc before 2.30, std::condition_variable would wait by the wall clock, also on newer
-# systems: setting that clock back would stop the sampler.
+# If libstdc++ was configured for a glibc before 2.30, as conda-forge's is, std::condition_variable would
+# wait by the wall clock, also on newer systems: setting that clock back would stop the sampler.
+target_compile_definitions(ours INTERFACE _GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT=1)
 set(CMAKE_REQUIRED_LIBRARIES Threads::Threads)
 check_cxx_symbol_exists(pthread_cond_clockwait pthread.h HAS_GLIBC_2_30)
 unset(CMAKE_REQUIRED_LIBRARIES)
@@ -21,7 +22,6 @@ if(NOT HAS_GLIBC_2_30)
   target_link_libraries(old_clockwait Threads::Threads)
   target_link_libraries(ours INTERFACE $<LINK_ONLY:old_clockwait>)
   target_include_directories(ours SYSTEM INTERFACE ${PROJECT_SOURCE_DIR}/cmake/old_include)
-  target_compile_definitions(ours INTERFACE _GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT=1)
 endif()
 
 function(light target)
