@@ -83,7 +83,6 @@ std::vector<HelpPage> predicting_pages() {
         {"Output", "--by --write --json --details --print-machine"}}},
       {"parajoule plan",
        "parajoule plan --pilots pilots.csv --samples 1281167 --deadline 72min\n"
-       "parajoule plan --pilots pilots --target-loss 2.3\n"
        "# With Parajoule's own trainer\n"
        "parajoule plan experiment.toml --run-pilots --nodes 1..64 --deadline 12h",
        {{"Main options", "--pilots --samples --steps --nodes"},
