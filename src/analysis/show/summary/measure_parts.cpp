@@ -1,3 +1,5 @@
+#include "analysis/show/summary/measure_parts.h"
+
 #include <algorithm>
 #include <span>
 #include <sstream>
@@ -6,7 +8,6 @@
 #include <fmt/ranges.h>
 
 #include "analysis/show/summary/energy_text.h"
-#include "analysis/show/summary/measure_parts.h"
 #include "metering/meter/source.h"
 #include "runs/terminal/numbers.h"
 
