@@ -11,6 +11,7 @@
 #include <vector>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include "apps/cli/commands.h"
@@ -121,6 +122,14 @@ void add_commands(CLI::App& app, Chosen& chosen, const std::vector<std::string>&
   group("Look up", {add_listings, add_models, add_pipelines, add_trace});
 }
 
+/// Releases of CLI11 differ in how they list surplus arguments, so that message is ours.
+std::string message_of(const CLI::ParseError& error, const CLI::App& app) {
+  const std::vector<std::string> surplus = app.remaining(true);
+  if (!dynamic_cast<const CLI::ExtrasError*>(&error) || surplus.empty()) return error.what();
+  return fmt::format("The following argument{} not expected: {}",
+                     surplus.size() > 1 ? "s were" : " was", fmt::join(surplus, " "));
+}
+
 /// Fills `chosen`, or gives the status to end with at once.
 std::optional<int> parse(int count, char** words, Chosen& chosen) {
   CLI::App app(
@@ -164,7 +173,7 @@ std::optional<int> parse(int count, char** words, Chosen& chosen) {
   } catch (const CLI::ParseError& error) {
     std::string why = dynamic_cast<const CLI::RequiredError*>(&error) ? missing(app) : "";
     if (why.empty())
-      why = base::shown(base::without_secrets(error.what()), 300) + meant_option(app);
+      why = base::shown(base::without_secrets(message_of(error, app)), 300) + meant_option(app);
     std::cerr << fmt::format("parajoule: {}; see `{} --help`\n", why, command_read(app));
     return int(launch::wrong_usage);
   }
