@@ -41,7 +41,7 @@ void detach(int kept) {
   setsid();
   const int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
   for (const int stream : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO})
-    if (stream != kept) dup2(nothing, stream);
+    if (stream != kept && nothing >= 0) dup2(nothing, stream);
   for (const int file : open_files())
     if (file > STDERR_FILENO && file != kept) close(file);
 }

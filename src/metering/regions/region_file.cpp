@@ -144,7 +144,7 @@ bool RegionFile::create() {
 bool RegionFile::open(int flags) {
   descriptor_ = ::open(file_.c_str(), flags | O_WRONLY | O_APPEND | O_CLOEXEC, 0644);
   struct stat file{};
-  if (::fstat(descriptor_, &file) != 0) return false;
+  if (descriptor_ < 0 || ::fstat(descriptor_, &file) != 0) return false;
   identity_ = {file.st_dev, file.st_ino};
   if (::flock(descriptor_, LOCK_SH | LOCK_NB) == 0 && size_ == 0) append(locked_line);
   return true;

@@ -165,6 +165,7 @@ CapGuard::CapGuard(Wanted wanted, meter::Options options)
   if (!stays) stop();
 }
 
+// NOLINTNEXTLINE(bugprone-exception-escape): the request to leave is a constant, which encodes.
 CapGuard::~CapGuard() { stop(); }
 
 void CapGuard::start() {

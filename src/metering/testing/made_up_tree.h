@@ -14,6 +14,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "metering/meter/open.h"
@@ -25,7 +26,7 @@ class MadeUpTree {
   MadeUpTree() {
     std::string name = (std::filesystem::temp_directory_path() / "parajoule-XXXXXX").string();
     root_ = ::mkdtemp(name.data());
-    std::filesystem::permissions(root_, std::filesystem::perms(0755));
+    ::chmod(root_.c_str(), 0755);
   }
   ~MadeUpTree() { std::filesystem::remove_all(root_); }
   MadeUpTree(const MadeUpTree&) = delete;

@@ -121,7 +121,7 @@ class Run {
           fmt::format("steps = {}: this pipeline needs more to fill; give --steps {} or more",
                       rehearsal.plan.steps, 3 * filling));
     const std::int64_t round = std::lcm(rehearsal.round, rounds_.length);
-    base::ensure(round > 0, "a round has at least one step");
+    if (round <= 0) throw base::Error(base::Fault::bug, "a round has no step");
     first_ = filling + (steps > 1 ? 1 : 0);
     end_ = steps - first_ >= round ? first_ + (steps - first_) / round * round : steps;
   }

@@ -6,6 +6,7 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/error.h"
@@ -54,9 +55,9 @@ TEST_F(Secrets, AFileMustBePrivateAndTheVariableComesFirst) {
   variables_["PARAJOULE_SECRET_FILE"] = file;
   EXPECT_THAT(found(), HasSubstr("cannot be read: No such file"));
   std::ofstream(file) << "sixteen letters!\n";
-  fs::permissions(file, fs::perms(0640));
+  ::chmod(file.c_str(), 0640);
   EXPECT_THAT(found(), HasSubstr("(mode 0640); run chmod 600"));
-  fs::permissions(file, fs::perms(0600));
+  ::chmod(file.c_str(), 0600);
   EXPECT_EQ(found(), "sixteen letters!");
   variables_["PARAJOULE_SECRET"] = "fifteen letters";
   EXPECT_THAT(found(), HasSubstr("PARAJOULE_SECRET has 15 characters, but needs 16"));

@@ -112,6 +112,7 @@ std::size_t TlsStream::write(std::span<const std::byte> bytes) {
 /// One chunk, so that nobody can fill the memory before TLS has looked at what they send.
 bool TlsStream::read_socket() {
   std::array<char, chunk_bytes> chunk;
+  // NOLINTNEXTLINE(clang-analyzer-unix.BlockInCriticalSection): the socket is non-blocking.
   const ssize_t got = recv(socket_.descriptor(), chunk.data(), chunk.size(), 0);
   if (got == 0 || is_broken(got)) state_ = State::closed;
   return got > 0 && BIO_write(SSL_get_rbio(tls_.get()), chunk.data(), int(got)) == got;

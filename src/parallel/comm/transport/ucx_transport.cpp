@@ -283,6 +283,7 @@ class UcxTransport::Operation {
         handle_(UCS_PTR_IS_PTR(started) ? started : nullptr),
         status_(handle_ ? UCS_INPROGRESS : UCS_PTR_STATUS(started)) {}
   Operation(const Operation&) = delete;
+  // NOLINTNEXTLINE(bugprone-exception-escape): only loading UCX throws, and it is loaded.
   ~Operation() {
     if (!handle_) return;
     const auto under_way = [this] { return ucx().request_check_status(handle_) == UCS_INPROGRESS; };
