@@ -25,7 +25,7 @@ bool is_dropped(const void* address) {
 
 std::string output_of(const std::string& command) {
   std::FILE* const pipe = popen(command.c_str(), "r");
-  parajoule::base::ensure(pipe != nullptr, "a shell starts");
+  if (!pipe) throw parajoule::base::Error(parajoule::base::Fault::environment, "no shell starts");
   std::string text;
   for (int letter = 0; (letter = std::fgetc(pipe)) != EOF;) text += char(letter);
   parajoule::base::ensure(pclose(pipe) == 0, "objdump and addr2line find the waits");
