@@ -34,6 +34,23 @@ class CourseTest(unittest.TestCase):
         self.check_training(5)
         self.assertEqual(self.loop.samples(), [64] * 5)
 
+    def test_a_layer_or_a_sample_may_take_no_time(self) -> None:
+        """The marks of threads can overtake each other."""
+        mark, way = self.loop.place(kinds.CALL, "main:11", is_trained=True), Pass()
+        for _ in range(3):
+            self.loop.take(way)
+            self.loop.mark(Course.call, Input(1, 64, 0, mark=mark))
+            self.loop.passes(FORWARD)
+            self.loop.mark(Course.enter_layer)
+            self.loop.mark(Course.leave_layer, ("Linear", True, mark))
+            self.loop.mark(Course.leave, kinds.CALL)
+            self.loop.passes(1e-9)
+            self.loop.run("main:13", 0)
+            self.loop.backward()
+            self.loop.update()
+        self.check_training(3)
+        self.assertEqual(self.loop.facts("module"), [])
+
     def test_short_phases_keep_their_time(self) -> None:
         way = Pass()
         for _ in range(1000):

@@ -174,7 +174,8 @@ class Course:
         around = layers[-1] if layers else mark.layers
         for each, seconds in own.items():
             key = each if has_gradients else f"{name} without_gradients"
-            around[key] = around.get(key, 0.0) + seconds
+            if seconds > 0:
+                around[key] = around.get(key, 0.0) + seconds
 
     # ---- graphs ----
 

@@ -102,7 +102,8 @@ class Timeline:
 
     def sample(self, sample: Sample) -> None:
         """A line that the host runs while the GPU is still before the last mark delays nothing."""
-        if sample.at > self.last and (self.is_free() or self.kinds[-1] == LOADER):
+        is_due = sample.seconds > 0 and sample.at > self.last
+        if is_due and (self.is_free() or self.kinds[-1] == LOADER):
             samples = self._samples = self._samples or {}
             stack = sample.stack if len(samples) < kinds.MOST_ROWS or sample.stack in samples else ()
             # A late sample counts only since the mark. To cut usual ones too would shrink the share
