@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdint>
+#include <cstring>
 
 #include <fmt/format.h>
 #include <iconv.h>
@@ -36,14 +37,24 @@ std::string converted_from(const char* encoding, std::size_t unit_bytes, std::st
   return text;
 }
 
+/// Cuts off the front of `bytes` while it is ASCII, eight bytes at a time.
+void skip_ascii_words(std::string_view& bytes) {
+  constexpr std::uint64_t highest_bits = 0x8080'8080'8080'8080;
+  for (std::uint64_t word = 0; bytes.size() >= sizeof word; bytes.remove_prefix(sizeof word)) {
+    std::memcpy(&word, bytes.data(), sizeof word);
+    if ((word & highest_bits) != 0) return;
+  }
+}
+
 bool is_utf8(std::string_view bytes) {
   const auto is_ascii = [](char byte) { return static_cast<unsigned char>(byte) < 0x80; };
-  for (const auto* at = bytes.begin();;) {
-    at = std::find_if_not(at, bytes.end(), is_ascii);
-    if (at == bytes.end()) return true;
-    const Sign sign = first_sign({at, bytes.end()});
+  for (;;) {
+    skip_ascii_words(bytes);
+    bytes = {std::ranges::find_if_not(bytes, is_ascii), bytes.end()};
+    if (bytes.empty()) return true;
+    const Sign sign = first_sign(bytes);
     if (!sign.code) return false;
-    at += sign.bytes.size();
+    bytes.remove_prefix(sign.bytes.size());
   }
 }
 

@@ -36,6 +36,15 @@ TEST(Encoding, HalfACharacterAtTheEndIsLeftOut) {
   EXPECT_EQ(read("\xFF\xFEx\0\x3D\xD8"sv), "x");
 }
 
+TEST(Encoding, OneByteOfWindowsIsFoundAnywhere) {
+  for (std::size_t place = 0; place <= 20; ++place) {
+    std::string own;
+    const std::string ascii(20, 'a');
+    EXPECT_EQ(as_utf8(std::string(ascii).insert(place, "\xB0"), own),
+              std::string(ascii).insert(place, "°"));
+  }
+}
+
 TEST(Encoding, Utf8IsNotCopied) {
   std::string own;
   const std::string_view text = "Büro,€\n";
