@@ -18,7 +18,14 @@ std::size_t closing_quote(std::string_view text, std::size_t from) {
 
 /// Where a cell's own text begins: blanks may stand before its quote.
 std::size_t begin_of(std::string_view row, char separator) {
-  return std::min(row.find_first_not_of(separator == '\t' ? " " : " \t"), row.size());
+  std::size_t at = 0;
+  while (at < row.size() && (row[at] == ' ' || (row[at] == '\t' && separator != '\t'))) ++at;
+  return at;
+}
+
+/// As `base::trimmed`, but most texts have no blank at an end, and need no call.
+inline std::string_view without_blanks(std::string_view text) {
+  return !text.empty() && text.front() > ' ' && text.back() > ' ' ? text : base::trimmed(text);
 }
 
 }  // namespace
@@ -34,14 +41,13 @@ bool Lines::next(std::string_view& line) {
     rest_.remove_prefix(std::min(end + 1, rest_.size()));
     ++number_;
     if (line.ends_with('\r')) line.remove_suffix(1);
-    if (!base::trimmed(line).empty()) return true;
+    if (!without_blanks(line).empty()) return true;
   }
   return false;
 }
 
-std::size_t Rows::end_of_row() const {
+std::size_t Rows::end_of_row(std::size_t first) const {
   constexpr std::size_t most_bytes = 1 << 16;  // of a row with line ends in it
-  const std::size_t first = std::min(rest_.find('\n'), rest_.size());
   if (open_quote_ != 0 || rest_.substr(0, first).find('"') == rest_.npos) return first;
   if (remark_ != '\0' && base::trimmed(rest_.substr(0, first)).starts_with(remark_)) return first;
   const std::string_view text = rest_.substr(0, std::max(first, most_bytes));
@@ -60,17 +66,18 @@ std::size_t Rows::end_of_row() const {
 bool Rows::next(std::string_view& row) {
   while (!rest_.empty()) {
     number_ += lines_;
-    std::size_t end = end_of_row();
+    const std::size_t line_end = std::min(rest_.find('\n'), rest_.size());
+    std::size_t end = end_of_row(line_end);
     if (end == rest_.npos) {
       open_quote_ = number_;
-      end = std::min(rest_.find('\n'), rest_.size());
+      end = line_end;
     }
     row = rest_.substr(0, end);
-    lines_ = 1 + std::size_t(std::ranges::count(row, '\n'));
+    lines_ = 1 + std::size_t(std::ranges::count(row.substr(line_end), '\n'));
     ended_ = end < rest_.size();
     rest_.remove_prefix(std::min(end + 1, rest_.size()));
     if (row.ends_with('\r')) row.remove_suffix(1);
-    if (!base::trimmed(row).empty()) return true;
+    if (!without_blanks(row).empty()) return true;
   }
   return false;
 }
@@ -84,7 +91,9 @@ bool take_cell(std::string_view& row, char separator, Cell& cell) {
     end = row.find(separator, close);
   } else {
     end = row.find(separator);
-    cell = {base::trimmed(row.substr(0, end)), false};
+    cell = {without_blanks(
+                {row.begin() + std::min(begin, end), row.begin() + std::min(end, row.size())}),
+            false};
   }
   if (end == row.npos) return false;
   row.remove_prefix(end + 1);

@@ -41,7 +41,8 @@ class Rows {
   std::size_t open_quote() const { return open_quote_; }
 
  private:
-  std::size_t end_of_row() const;
+  /// `first` is the end of the row's first line.
+  std::size_t end_of_row(std::size_t first) const;
 
   std::string_view rest_;
   char separator_, remark_;

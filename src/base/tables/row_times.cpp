@@ -116,6 +116,7 @@ std::expected<std::int64_t, NoUtc> UtcConverter::start_of(const CellTime& time,
     if (looks_like_change_of_clocks(time.nanoseconds, clock))
       return std::unexpected(NoUtc::clocks_change);
   }
+  if (!is_local || !zone_) return time.nanoseconds;
   if (const auto utc = in_zone(time, clock.previous)) return *utc;
   // The hour before clocks go forward ends at a time that they never show.
   const CellTime just_before{.nanoseconds = time.nanoseconds - nanoseconds_per_second};
@@ -148,6 +149,7 @@ std::expected<UtcTimes, NoUtc> UtcConverter::convert(const ShownTimes& shown, Se
   if (!start) return std::unexpected(start.error());
   if (clock.previous && *start > *clock.previous) clock.distance = *start - *clock.previous;
   clock.previous = *start;
+  if (!shown.end) return UtcTimes{*start, {}};
   return UtcTimes{*start, length_of(shown, *start).transform([&](std::int64_t length) {
                     return *start + length;
                   })};

@@ -22,20 +22,26 @@ bool begins_like(std::string_view text, std::string_view pattern) {
          });
 }
 
-/// Cuts `:11:12.5` or `:11` off the front, and returns its nanoseconds.
-std::optional<std::int64_t> take_minutes(std::string_view& text) {
-  std::int64_t sum = 0;
-  for (const std::int64_t unit : {nanoseconds_per_minute, nanoseconds_per_second}) {
-    if (!begins_like(text, ":dd") || text[1] > '5')
-      return unit == nanoseconds_per_second ? std::optional(sum) : std::nullopt;
-    sum += unit * (10 * (text[1] - '0') + (text[2] - '0'));
-    text.remove_prefix(3);
-  }
-  if (!begins_like(text, ".d") && !begins_like(text, ",d")) return sum;
+/// Whether the text begins with a colon and a number of minutes or seconds.
+bool begins_with_sixtieths(std::string_view text) {
+  return text.size() >= 3 && text[0] == ':' && text[1] >= '0' && text[1] <= '5' &&
+         is_digit(text[2]);
+}
+
+/// Cuts `:11` off the front, and returns its number.
+std::int64_t take_sixtieths(std::string_view& text) {
+  const int count = 10 * (text[1] - '0') + (text[2] - '0');
+  text.remove_prefix(3);
+  return count;
+}
+
+/// Cuts `:12.5` or `:12` off the front, and returns its nanoseconds.
+std::int64_t take_seconds(std::string_view& text) {
+  std::int64_t sum = take_sixtieths(text) * nanoseconds_per_second;
+  if (text.size() < 2 || (text[0] != '.' && text[0] != ',') || !is_digit(text[1])) return sum;
   text.remove_prefix(1);
-  for (std::int64_t unit = nanoseconds_per_second / 10; !text.empty() && is_digit(text[0]);
-       unit /= 10) {
-    sum += unit * (text[0] - '0');
+  for (int unit = nanoseconds_per_second / 10; !text.empty() && is_digit(text[0]); unit /= 10) {
+    sum += std::int64_t(unit) * (text[0] - '0');
     text.remove_prefix(1);
   }
   return sum;
@@ -96,7 +102,8 @@ std::pair<std::string, std::optional<double>> usual_time_text(std::string_view c
   return {std::move(text), offset};
 }
 
-std::optional<CellTime> TimeCells::read(std::string_view cell) {
+// After so many branches, GCC would take the usual path for rare, and compile it for size.
+[[gnu::hot]] std::optional<CellTime> TimeCells::read(std::string_view cell) {
   const std::size_t colon = cell.find(':');
   if (colon == cell.npos) {
     const bool is_number = is_count(cell) && (unit_seconds_ || !is_compact_date(cell));
@@ -104,19 +111,21 @@ std::optional<CellTime> TimeCells::read(std::string_view cell) {
     return read_calendar(cell);
   }
   std::string_view rest = cell.substr(colon);
-  const auto minutes = take_minutes(rest);
-  if (!minutes) return read_calendar(cell);
+  if (!begins_with_sixtieths(rest)) return read_calendar(cell);
+  std::int64_t in_hour = take_sixtieths(rest) * nanoseconds_per_minute;
+  const bool has_seconds = begins_with_sixtieths(rest);
+  if (has_seconds) in_hour += take_seconds(rest);
   if (!hour_ || cell.substr(0, colon) != before_minutes_ || rest != after_seconds_) {
     hour_ = read_calendar(cell);
     if (!hour_) return {};
-    hour_->nanoseconds -= *minutes;
+    hour_->nanoseconds -= in_hour;
     before_minutes_ = cell.substr(0, colon);
     after_seconds_ = rest;
   }
-  CellTime time = *hour_;
-  time.nanoseconds += *minutes;
-  time.has_seconds = cell.size() - rest.size() - colon > 3;
-  return time;
+  return CellTime{.nanoseconds = hour_->nanoseconds + in_hour,
+                  .form = hour_->form,
+                  .zoned = hour_->zoned,
+                  .has_seconds = has_seconds};
 }
 
 std::optional<CellTime> TimeCells::read_number(std::string_view cell) const {

@@ -35,14 +35,19 @@ class TimeOrder {
  private:
   static constexpr std::int64_t no_time = std::numeric_limits<std::int64_t>::min();
 
-  /// A sample in two thirds of its size. A missing value is not a number.
+  /// A sample in half of its size. A missing value is not a number.
   struct PackedSample {
-    std::int64_t time, end;
+    std::int64_t time;
     double value;
     std::size_t line;
   };
+  struct RowEnd {
+    std::size_t line;
+    std::int64_t time;
+  };
   struct SeriesOrder {
     std::deque<PackedSample> early = {};
+    std::deque<RowEnd> early_ends = {};  ///< in the order of reading; long logs have no ends
     std::int64_t latest = no_time, previous = no_time;
     std::optional<Sample> taken = {};
   };
@@ -50,6 +55,7 @@ class TimeOrder {
   bool comes_before(std::size_t line, std::size_t other) const {
     return first_row_ == FirstRow::top ? line < other : line > other;
   }
+  Sample unpacked(const PackedSample& early, const SeriesOrder& own) const;
   void hand_out(const TimeSeries& series, const Sample& sample, const TakeSample& take);
 
   FirstRow first_row_;

@@ -77,8 +77,15 @@ struct Value {
   TimeRole role = TimeRole::instant;
 };
 
-/// Reads the rows three times: for their notation; for their order and the kind of their values;
-/// and to hand them out. Rows that may need sorting are read once more.
+/// What the times of the rows show.
+struct Steps {
+  std::size_t forward = 0, backward = 0, repeated_minutes = 0;
+  bool has_only_whole_minutes = true;
+  SeenCell first_repeated = {};
+};
+
+/// Reads the rows twice: for their notation, their order and the kind of their values; and to hand
+/// them out. Rows in an unexpected notation, and rows that may need sorting, are read once more.
 class Reader {
  public:
   Reader(const SeriesInput& input, const NamedColumns& named, const SeriesHead& head)
@@ -91,11 +98,10 @@ class Reader {
 
   SeriesSummary read(const TakeSample& take) {
     summary_.unused_titles = columns_.unused;
-    settle_notation();
     survey_rows();
     settle_kinds();
     // A comment may change the zone or the clock of the rows below it.
-    if (std::min(backward_steps_, forward_steps_) > 0 || has_comments_between_rows_)
+    if (std::min(steps_.backward, steps_.forward) > 0 || has_comments_between_rows_)
       hand_out_sorted(take);
     else
       hand_out(take);
@@ -114,7 +120,7 @@ class Reader {
     return wrong_line(input_.place, line, why);
   }
 
-  bool is_newest_first() const { return backward_steps_ > forward_steps_; }
+  bool is_newest_first() const { return steps_.backward > steps_.forward; }
 
   /// Each pass begins anew with the clocks, and with what the rows add to the summary.
   void hand_out(const TakeSample& take) {
@@ -167,7 +173,23 @@ class Reader {
       }
   }
 
-  void settle_notation() {
+  /// Starts the survey of the rows' order and values anew, in this notation.
+  void take_notation(const Notation& notation) {
+    times_.emplace(columns_, notation);
+    values_.clear();
+    for (const ValueColumns& columns : columns_.values) {
+      values_.push_back({.columns = &columns});
+      for (const auto& [column, unit] : columns.terms)
+        values_.back().cells.emplace_back(input_.subject, unit, notation);
+    }
+    devices_.clear();
+    device_numbers_.clear();
+    steps_ = {};
+  }
+
+  /// Returns the notation of all rows. `take` gets each row of the table, with its cells in
+  /// `cells_`.
+  Notation find_notation(const SeriesRows::Take& take) {
     NotationSurvey survey(input_.place);
     Statements stated;
     RowTimes times(columns_, input_.notation);
@@ -183,27 +205,23 @@ class Reader {
       has_rows = true;
       times.survey(cells_, row.line, survey);
       survey_numbers(row.line, survey);
+      take(row);
     });
     if (!has_rows && !columns_.filters.empty())
       throw wrong(head_.line, fmt::format("no row has '{}' in the column '{}'",
                                           base::shown(columns_.filters[0].second),
                                           base::shown(head_.titles[columns_.filters[0].first])));
-    notation_ = input_.notation;
-    if (notation_.decimal == DecimalMark::unknown) notation_.decimal = stated.notation.decimal;
-    if (notation_.dates == DateOrder::unknown) notation_.dates = stated.notation.dates;
+    Notation notation = input_.notation;
+    if (notation.decimal == DecimalMark::unknown) notation.decimal = stated.notation.decimal;
+    if (notation.dates == DateOrder::unknown) notation.dates = stated.notation.dates;
     // Europe's market time units begin with the day.
-    if (notation_.dates == DateOrder::unknown &&
+    if (notation.dates == DateOrder::unknown &&
         has_word(head_.titles[columns_.time.column], {"mtu"}))
-      notation_.dates = DateOrder::day_first;
+      notation.dates = DateOrder::day_first;
     if (is_by_program()) survey.expect_points();
-    notation_.decimal = survey.mark(notation_.decimal);
-    notation_.dates = survey.order(notation_.dates);
-    times_.emplace(columns_, notation_);
-    for (const ValueColumns& columns : columns_.values) {
-      values_.push_back({.columns = &columns});
-      for (const auto& [column, unit] : columns.terms)
-        values_.back().cells.emplace_back(input_.subject, unit, notation_);
-    }
+    notation.decimal = survey.mark(notation.decimal);
+    notation.dates = survey.order(notation.dates);
+    return notation;
   }
 
   /// Spreadsheets that write decimal commas separate by no comma or blank, and write no point in
@@ -237,16 +255,16 @@ class Reader {
     return found->second;
   }
 
-  /// The sum of a value's cells; or why there is none.
-  std::expected<std::optional<double>, std::string> value_of(Value& value) {
-    std::optional<double> sum = 0;
+  /// The sum of a value's cells, which is NaN if one is missing; or why they cannot be read.
+  std::expected<double, std::string> value_of(Value& value) {
+    double sum = 0;
     for (std::size_t i = 0; i < value.cells.size(); ++i) {
       const Cell& cell = cells_[value.columns->terms[i].first];
       const auto term =
           value.cells[i].read(cell, columns_.units ? cells_[*columns_.units].text : "");
       if (!term)
         return std::unexpected(fmt::format("'{}' is {}", base::shown(cell.text), term.error()));
-      sum = sum && *term ? std::optional(*sum + **term) : std::nullopt;
+      sum += *term;
     }
     return sum;
   }
@@ -255,34 +273,52 @@ class Reader {
     return !named_.kind && value.columns->terms[0].second.of_energy;
   }
 
-  void survey_row(const SeriesRow& row) {
-    const auto shown =
-        split(row) == Shape::row && !row.is_cut_off ? times_->read(cells_) : std::nullopt;
-    if (!shown) return;
+  /// Surveys the row in `cells_`. Returns false if its time cannot be read.
+  bool survey_row(const SeriesRow& row) {
+    if (row.is_cut_off) return true;
+    const auto shown = times_->read(cells_);
+    if (!shown) return false;
     const std::size_t number = device_of(row.line);
     const std::int64_t time = shown->time.nanoseconds;
-    has_only_whole_minutes_ = has_only_whole_minutes_ && time % nanoseconds_per_minute == 0;
-    if (const auto before = std::exchange(devices_[number].surveyed, shown->time); before) {
+    steps_.has_only_whole_minutes =
+        steps_.has_only_whole_minutes && time % nanoseconds_per_minute == 0;
+    std::optional<CellTime>& before = devices_[number].surveyed;
+    if (before) {
       const bool is_midnight = shown->time.form == TimeForm::clock &&
                                before->nanoseconds - time > nanoseconds_per_day / 2;
       if (time != before->nanoseconds)
-        ++(time > before->nanoseconds || is_midnight ? forward_steps_ : backward_steps_);
-      else if (!shown->time.has_seconds && !before->has_seconds && repeated_minutes_++ == 0)
-        first_repeated_.keep_first(row.line - 1, times_->text(cells_));
+        ++(time > before->nanoseconds || is_midnight ? steps_.forward : steps_.backward);
+      else if (!shown->time.has_seconds && !before->has_seconds && steps_.repeated_minutes++ == 0)
+        steps_.first_repeated.keep_first(row.line - 1, times_->text(cells_));
     }
+    before = shown->time;
     for (Value& value : values_)
-      if (const auto read =
-              needs_trend(value) ? value_of(value).value_or(std::nullopt) : std::nullopt)
-        value.trend.add(number, time, *read);
+      if (needs_trend(value))
+        if (const auto read = value_of(value); read && !std::isnan(*read))
+          value.trend.add(number, time, *read);
+    return true;
   }
 
   void survey_rows() {
-    rows_.read_forwards([&](const SeriesRow& row) { survey_row(row); });
+    // The notation is sure only after the last row, but most logs have the expected one.
+    Notation expected = input_.notation;
+    if (expected.dates == DateOrder::unknown) expected.dates = DateOrder::day_first;
+    take_notation(expected);
+    bool is_surveyed = true;
+    const Notation found =
+        find_notation([&](const SeriesRow& row) { is_surveyed = is_surveyed && survey_row(row); });
+    if (!is_surveyed || found.dates != expected.dates ||
+        (found.decimal == DecimalMark::comma) != (expected.decimal == DecimalMark::comma)) {
+      take_notation(found);
+      rows_.read_forwards([&](const SeriesRow& row) {
+        if (split(row) == Shape::row) survey_row(row);
+      });
+    }
     // The hour that comes twice in autumn repeats few times. A log that has lost its seconds has
     // many.
     constexpr std::size_t steps_per_repeat = 4;
-    if (is_meter() && repeated_minutes_ * steps_per_repeat > forward_steps_ + backward_steps_)
-      throw wrong(first_repeated_.line, lost_seconds(first_repeated_.cell));
+    if (is_meter() && steps_.repeated_minutes * steps_per_repeat > steps_.forward + steps_.backward)
+      throw wrong(steps_.first_repeated.line, lost_seconds(steps_.first_repeated.cell));
   }
 
   std::optional<ValueKind> kind_of(const Value& value) const {
@@ -312,7 +348,7 @@ class Reader {
     // The sum is the same in both ways. Exports name an interval of the clock by its start, and
     // scripts write what was used since their last reading.
     if (!input_.needs_dates)
-      return has_only_whole_minutes_ && columns_.is_dated ? TimeRole::start : TimeRole::end;
+      return steps_.has_only_whole_minutes && columns_.is_dated ? TimeRole::start : TimeRole::end;
     throw wrong(
         head_.line,
         fmt::format("'{0}' is the energy of each interval, but its time may start or end that: "
@@ -373,7 +409,7 @@ class Reader {
   bool has_value() {
     return std::ranges::any_of(values_, [&](Value& value) {
       const auto read = value_of(value);
-      return !read || read->has_value();
+      return !read || !std::isnan(*read);
     });
   }
 
@@ -438,16 +474,15 @@ class Reader {
     }
     Device& device = devices_[device_of(row.line)];
     if (const auto utc = converter_.convert(*shown, device.clock))
-      take_values({.line = row.line, .time = utc->time, .end = utc->end, .value = {}}, device,
-                  take);
+      take_values(row.line, *utc, device, take);
     else
       skip_without_utc(row, utc.error());
   }
 
-  void take_values(Sample times, Device& device, const TakeSample& take) {
-    const std::int64_t ahead = std::llround(summary_.statements.ahead_seconds * 1e9);
-    times.time -= ahead;
-    if (times.end) times.end = *times.end - ahead;
+  void take_values(std::size_t line, const UtcTimes& times, Device& device,
+                   const TakeSample& take) {
+    const double ahead_seconds = summary_.statements.ahead_seconds;
+    const std::int64_t ahead = ahead_seconds == 0 ? 0 : std::llround(ahead_seconds * 1e9);
     for (std::size_t i = 0; i < values_.size(); ++i) {
       Value& value = values_[i];
       if (i == device.series.size())
@@ -455,13 +490,15 @@ class Reader {
                                  value.role, value.columns->terms[0].second.currency});
       const auto read = value_of(value);
       if (!read)
-        skip(times.line,
+        skip(line,
              read.error() + (is_meter() ? "" : "; leave the cell empty if the value is not known"));
-      Sample sample = times;
-      sample.value = read.value_or(std::nullopt);
+      Sample sample{.line = line, .time = times.time - ahead, .end = {}, .value = {}};
+      if (read && !std::isnan(*read)) sample.value = *read;
       // A counter is read at the end of its row's interval.
-      if (value.kind == ValueKind::counter && sample.end)
-        sample.time = *std::exchange(sample.end, {});
+      if (times.end && value.kind == ValueKind::counter)
+        sample.time = *times.end - ahead;
+      else if (times.end)
+        sample.end = *times.end - ahead;
       take(device.series[i], sample);
     }
   }
@@ -472,16 +509,15 @@ class Reader {
   const SeriesColumns columns_;
   SeriesRows rows_;
   UtcConverter converter_;
-  Notation notation_;
   std::optional<RowTimes> times_;
   std::vector<Value> values_;
   std::deque<Device> devices_;
   std::unordered_map<std::string, std::size_t> device_numbers_;
   std::string key_;
   std::vector<Cell> cells_;
-  std::size_t forward_steps_ = 0, backward_steps_ = 0, repeated_minutes_ = 0, series_count_ = 0;
-  bool has_comments_between_rows_ = false, has_only_whole_minutes_ = true;
-  SeenCell first_repeated_;
+  Steps steps_;
+  std::size_t series_count_ = 0;
+  bool has_comments_between_rows_ = false;
   SeriesSummary summary_;
 };
 

@@ -274,6 +274,25 @@ TEST(TimeSeries, SortsExportsThatWereJoinedInAnyOrder) {
     }
 }
 
+TEST(TimeSeries, KeepsTheEndsOfSortedRows) {
+  for (const auto& order : {std::vector{3, 4, 5, 0, 1, 2}, std::vector{2, 1, 0, 5, 4, 3}}) {
+    std::string text = "start,end,power_W\n";
+    for (const int minute : order)
+      text += fmt::format("2025-11-30T10:0{0}:00Z,2025-11-30T10:0{0}:1{0}Z,5\n", minute);
+    EXPECT_THAT(read(text).ends, ElementsAre(10, 71, 132, 193, 254, 315)) << text;
+  }
+}
+
+TEST(TimeSeries, FindsTheOrderInANotationThatOnlyTheLastRowShows) {
+  // With the day first, the first three rows would go back in time.
+  const Table table = read(
+      "time;power_W\n01/05/2025 10:00:00;1\n02/04/2025 10:00:00;2\n03/03/2025 10:00:00;3\n"
+      "04/13/2025 10:00:00;4\n",
+      {.zone = "UTC"});
+  EXPECT_THAT(table.values, ElementsAre(1, 2, 3, 4));
+  EXPECT_EQ(table.summary.disorder.early_samples, 0);
+}
+
 TEST(TimeSeries, TellsRepeatedRowsFromOtherValuesForTheSameTime) {
   const std::string head = "time,watts\n" + blocks({{0, 30}});
   EXPECT_FALSE(read(head + blocks({{10, 20}})).summary.disorder.has_overlaps());

@@ -1,6 +1,7 @@
 #include "base/tables/value_cells.h"
 
 #include <algorithm>
+#include <charconv>
 #include <cmath>
 
 #include "base/tables/digits.h"
@@ -61,12 +62,24 @@ bool holds_number(std::string_view cell) {
          written_number(number, DecimalMark::comma, "");
 }
 
-std::expected<std::optional<double>, std::string_view> ValueCells::read(const Cell& cell,
-                                                                        std::string_view row_unit) {
+std::expected<double, std::string_view> ValueCells::read(const Cell& cell,
+                                                         std::string_view row_unit) {
+  // A long log has nothing but digits and a point in nearly every cell.
+  if (const std::string_view text = cell.text;
+      decimal_ != DecimalMark::comma && row_unit.empty() && !text.empty() && is_digit(text[0])) {
+    double number = 0;
+    const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
+    if (error == std::errc() && end == text.end()) return value_of(number, unit_);
+  }
+  return read_any(cell, row_unit);
+}
+
+std::expected<double, std::string_view> ValueCells::read_any(const Cell& cell,
+                                                             std::string_view row_unit) {
   std::string ascii;
   std::string_view text = cell.text;
   if (!std::ranges::all_of(text, is_ascii)) text = ascii = with_ascii_digits(text);
-  if (says_no_value(text)) return std::nullopt;
+  if (says_no_value(text)) return std::nan("");
   // A price holds for each of the merged rows, but an energy may be that of all together.
   if (subject_ != Subject::meter && text.ends_with(merged_mark))
     text.remove_suffix(merged_mark.size());
@@ -74,7 +87,12 @@ std::expected<std::optional<double>, std::string_view> ValueCells::read(const Ce
   const auto number = number_in(digits, cell);
   const ValueUnit* unit = unit_named(name.empty() ? row_unit : name);
   if (!number || !unit) return std::unexpected("not a number in the unit of its column");
-  const double value = *number * unit->factor / unit->divisor;
+  return value_of(*number, *unit);
+}
+
+std::expected<double, std::string_view> ValueCells::value_of(double number,
+                                                             const ValueUnit& unit) const {
+  const double value = number * unit.factor / unit.divisor;
   constexpr double largest = 1e100;  // sums of such values stay finite
   if (!(std::abs(value) < largest)) return std::unexpected("too large");
   if (subject_ == Subject::carbon && value < 0) return std::unexpected("negative");

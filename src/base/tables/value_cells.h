@@ -33,12 +33,13 @@ class ValueCells {
         decimal_(notation.decimal),
         typed_(notation.typed) {}
 
-  /// The value in the subject's unit; none for a missing one, such as `n/e`; or what the cell is,
+  /// The value in the subject's unit; NaN for a missing one, such as `n/e`; or what the cell is,
   /// such as "not a number". `row_unit` is the row's cell in a column of units.
-  std::expected<std::optional<double>, std::string_view> read(const Cell& cell,
-                                                              std::string_view row_unit);
+  std::expected<double, std::string_view> read(const Cell& cell, std::string_view row_unit);
 
  private:
+  std::expected<double, std::string_view> read_any(const Cell& cell, std::string_view row_unit);
+  std::expected<double, std::string_view> value_of(double number, const ValueUnit& unit) const;
   const ValueUnit* unit_named(std::string_view name);
   std::optional<double> number_in(std::string_view text, const Cell& cell) const;
 
