@@ -311,6 +311,19 @@ Imported imported_from(const Format* format, OldFile file, const Content& conten
           .left_out_rows = content.rows.left_out()};
 }
 
+/// The CRC and the size identify a log, because FNV-1a would take a tenth of the time.
+class LogHash {
+ public:
+  void add(std::string_view bytes) {
+    crc_ = crc32_z(crc_, reinterpret_cast<const Bytef*>(bytes.data()), bytes.size());
+    size_ += bytes.size();
+  }
+  std::uint64_t value() const { return size_ << 32U | crc_; }
+
+ private:
+  std::uint64_t crc_ = 0, size_ = 0;
+};
+
 /// Returns the format of a long file if it can be read in parts. A part of UTF-16 or of a workbook
 /// would be no text.
 const Format* format_in_parts(const std::filesystem::path& file, std::size_t part_bytes) {
@@ -329,12 +342,11 @@ Imported read_in_parts(const std::filesystem::path& path, const Format* format, 
                        const ReadOptions& options) {
   Content content = content_for(path.string(), zone, options);
   std::vector<BadLine> bad;
-  // The CRC and the size identify a long file, because FNV-1a would take a tenth of the time.
-  std::uint64_t crc = 0, size = 0;
+  LogHash hash;
   content.each_part = [&](const std::function<void(const LogPart&)>& take) {
     content.rows = {};
     bad.clear();
-    crc = size = 0;
+    hash = {};
     // Once a part is as its program wrote it, the reader itself reports each odd line, which is
     // faster. The last part may still end within a line.
     bool needs_cleaning = true;
@@ -348,14 +360,12 @@ Imported read_in_parts(const std::filesystem::path& path, const Format* format, 
       if (needs_cleaning || part->is_last) needs_cleaning = text.clean(options.notation);
       take(text.log_part());
       text.settle(content.rows, bad);
-      crc = crc32_z(crc, reinterpret_cast<const Bytef*>(part->own_text.data()),
-                    part->own_text.size());
-      size += part->own_text.size();
+      hash.add(part->own_text);
     }
   };
   OldFile file = format->read(content);
   std::ranges::move(bad, std::back_inserter(file.bad));
-  return imported_from(format, std::move(file), content, size << 32U | crc);
+  return imported_from(format, std::move(file), content, hash.value());
 }
 
 /// Whether a file that begins so is a plain log. With `--columns`, each table is one.
@@ -374,7 +384,9 @@ Imported read_plain_log(std::string_view bytes, const std::string& path,
   content.bytes = text.view();
   OldFile file = read_power_log(content, text.notation(options.notation));
   file.runs.front().name = std::filesystem::path(path).stem();
-  return imported_from(&plain_log, std::move(file), content, base::fnv1a(bytes));
+  LogHash hash;
+  hash.add(bytes);
+  return imported_from(&plain_log, std::move(file), content, hash.value());
 }
 
 /// Returns nothing unless the file is a plain log whose bytes are its text.
@@ -393,12 +405,12 @@ std::optional<Imported> read_mapped_log(const tables::MappedFile& mapped, const 
   content.bytes = {text.begin(), mapped.bytes().end()};
   OldFile file = read_power_log(content, options.notation,
                                 [&](std::string_view part) { mapped.release(part); });
-  std::uint64_t hash = base::fnv_offset_basis;
+  LogHash hash;
   for (std::size_t at = 0; at < mapped.bytes().size(); at += options.part_bytes) {
-    hash = base::fnv1a(mapped.bytes().substr(at, options.part_bytes), hash);
+    hash.add(mapped.bytes().substr(at, options.part_bytes));
     mapped.release(mapped.bytes().substr(at, options.part_bytes));
   }
-  return imported_from(&plain_log, std::move(file), content, hash);
+  return imported_from(&plain_log, std::move(file), content, hash.value());
 }
 
 /// Reads a long plain log in UTF-8 without holding it in memory. Returns nothing for other files.

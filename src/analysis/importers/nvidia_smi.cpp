@@ -63,6 +63,9 @@ struct GpuLine {
   std::size_t number;
 };
 
+struct Gpu;
+using KeyedGpu = std::pair<const std::string, Gpu>;
+
 struct Gpu {
   int first_source;
   std::string title;
@@ -78,6 +81,7 @@ struct Gpu {
   std::size_t readings = 0;
   double limit = 0;                       ///< the highest so far, in watts
   std::optional<WriterWatch> watch = {};  ///< of a node's first GPU, if other nodes may look alike
+  KeyedGpu* follower = nullptr;           ///< the GPU of the line after its latest one
 };
 
 /// The places of those lines to which the energy draws no line from the one before.
@@ -190,7 +194,8 @@ class LogReader {
       nodes.line(read, columns_->host ? cells[*columns_->host] : "");
       if (read < 0 || names_gpu(cells)) continue;
       auto& [lines, numbers] = logs[std::string(nodes.key(""))];
-      lines.push_back({read, number_in(cells[columns_->kept.front().place], "W").value_or(0)});
+      const double watts = number_in(cells[columns_->kept.front().place], "W");
+      lines.push_back({read, std::isnan(watts) ? 0 : watts});
       numbers.push_back(rows_.number());
     }
     places_.resize(rows_.number() + 1);
@@ -230,7 +235,7 @@ class LogReader {
     return writer_name_;
   }
 
-  void row(std::string_view line) {
+  [[gnu::hot]] void row(std::string_view line) {
     if (line == header_) {
       for (auto& [key, gpu] : gpus_)
         if (gpu.watch) gpu.watch->add_header();
@@ -264,10 +269,15 @@ class LogReader {
   }
 
   Gpu& gpu_of(std::string_view key) {
-    if (latest_ && latest_->first == key) return latest_->second;
-    auto found = gpus_.find(key);
-    if (found == gpus_.end()) found = gpus_.emplace(std::string(key), described()).first;
-    latest_ = &*found;
+    // GPUs take turns, so the one that followed last time is tried first.
+    KeyedGpu* found = latest_ ? latest_->second.follower : nullptr;
+    if (!found || found->first != key) {
+      auto entry = gpus_.find(key);
+      if (entry == gpus_.end()) entry = gpus_.emplace(std::string(key), described()).first;
+      found = &*entry;
+      if (latest_) latest_->second.follower = found;
+    }
+    latest_ = found;
     return found->second;
   }
 
@@ -294,7 +304,7 @@ class LogReader {
           int(run_.sources.size()),
           place.node};
       source.gpu = {.vendor = "nvidia", .model = name, .uuid = key.starts_with("GPU-") ? key : ""};
-      if (const auto watts = number_in(cell(columns_->default_limit), "W"); watts > 0.0)
+      if (const double watts = number_in(cell(columns_->default_limit), "W"); watts > 0.0)
         source.gpu->default_limit = watts;
       if (role.quantity == store::Quantity::power) {
         source.resolution = 0.01;
@@ -308,8 +318,8 @@ class LogReader {
   /// The limit shows which powers can be true. It may change, so the highest counts.
   void keep_limit(Gpu& gpu) {
     for (const std::size_t place : columns_->limits) {
-      const double watts = number_in(cells_[place], "W").value_or(0);
-      if (watts <= gpu.limit) continue;
+      const double watts = number_in(cells_[place], "W");
+      if (std::isnan(watts) || watts <= gpu.limit) continue;
       gpu.limit = watts;
       for (std::size_t i = 0; i < columns_->kept.size(); ++i)
         if (columns_->kept[i].role->quantity == store::Quantity::power)
@@ -383,12 +393,14 @@ class LogReader {
     const auto [place, role] = columns_->kept[kept];
     const int source = gpu.first_source + int(kept);
     const std::string_view whole = cells_[place];
-    const auto number = number_in(whole, role->theirs);
-    const bool is_cut_off = number && place + 1 == cells_.size() && columns_->ends_with_decimals &&
-                            lacks_decimals(whole);
-    if (number && !is_cut_off && (*number >= 0 || role->quantity == store::Quantity::temperature)) {
-      sink_.add_value(source, at, *number * role->factor);
-      if (kept == 0) add_up(gpu, at, *number);
+    const double number = number_in(whole, role->theirs);
+    const bool has_number = !std::isnan(number);
+    const bool is_cut_off = has_number && place + 1 == cells_.size() &&
+                            columns_->ends_with_decimals && lacks_decimals(whole);
+    if (has_number && !is_cut_off &&
+        (number >= 0 || role->quantity == store::Quantity::temperature)) {
+      sink_.add_value(source, at, number * role->factor);
+      if (kept == 0) add_up(gpu, at, number);
     } else if (says_nothing(whole)) {
       sink_.add_gap(source, at,
                     fmt::format("failed: nvidia-smi says {}", whole.empty() ? "nothing" : whole));
@@ -489,7 +501,7 @@ class LogReader {
   ReadingSink sink_{content_, run_};
   std::optional<Columns> columns_;
   std::map<std::string, Gpu, std::less<>> gpus_;
-  std::pair<const std::string, Gpu>* latest_ = nullptr;
+  KeyedGpu* latest_ = nullptr;
   std::optional<std::int64_t> start_;
   std::int64_t previous_read_ = 0;
   std::size_t steps_back_ = 0, steps_forward_ = 0;  ///< in time, between the lines of a GPU

@@ -1,6 +1,7 @@
 #include "analysis/importers/nvidia_smi_columns.h"
 
 #include <algorithm>
+#include <cmath>
 #include <initializer_list>
 #include <set>
 #include <utility>
@@ -124,13 +125,15 @@ bool lacks_decimals(std::string_view cell) {
   return std::ranges::all_of(cell, [](char sign) { return sign == ' ' || tables::is_digit(sign); });
 }
 
-std::optional<double> number_in(std::string_view cell, std::string_view unit) {
-  if (cell.ends_with(unit)) cell.remove_suffix(unit.size());
+double number_in(std::string_view cell, std::string_view unit) {
+  // A unit has a letter or three, which a loop compares sooner than memcmp.
+  if (std::ranges::ends_with(cell, unit, [](char one, char other) { return one == other; }))
+    cell.remove_suffix(unit.size());
   while (cell.ends_with(' ') || cell.ends_with('\t')) cell.remove_suffix(1);
   // Both numbers are exact as doubles, so their quotient is what `number_of` gives.
   if (const auto [digits, scale] = short_decimal(cell); scale > 0)
     return double(digits) / double(scale);
-  return number_of(cell);
+  return number_of(cell).value_or(std::nan(""));
 }
 
 Columns::Columns(std::string_view header, Lines rows, const std::string& where)

@@ -52,7 +52,8 @@ ShortDecimal short_decimal(std::string_view text);
 
 bool says_nothing(std::string_view cell);
 bool lacks_decimals(std::string_view cell);
-/// The number of a cell, in which `unit` may follow it.
-std::optional<double> number_in(std::string_view cell, std::string_view unit);
+/// The number of a cell, in which `unit` may follow it; NaN if there is none. GCC would return an
+/// optional number through memory, which stalls the processor at every cell.
+double number_in(std::string_view cell, std::string_view unit);
 
 }  // namespace parajoule::importers::nvidia_smi

@@ -60,7 +60,12 @@ std::vector<energy::Row>& ReadingSink::rows_of(int source) {
 }
 
 void ReadingSink::add_value(int source, Seconds at, double value) {
-  rows_of(source).emplace_back(std::size_t(source), at, value);
+  std::vector<energy::Row>& rows = rows_of(source);
+  // A log of many sources writes to more places in turn than a processor prefetches by itself.
+  constexpr std::size_t rows_ahead = 4;
+  if (rows.size() + rows_ahead < rows.capacity())
+    __builtin_prefetch(rows.data() + rows.size() + rows_ahead, 1);
+  rows.emplace_back(std::size_t(source), at, value);
 }
 
 void ReadingSink::add_gap(int source, Seconds at, std::string_view why) {
