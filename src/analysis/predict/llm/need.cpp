@@ -1,5 +1,5 @@
 // The intervals of the tensors and of the gaps were chosen so that the verdicts agree with the
-// tables of published runs that docs/results.md lists. bench/published_runs.py counts them.
+// tables of published runs that bench/README.md lists. bench/published_runs.py counts them.
 #include "analysis/predict/llm/need.h"
 
 #include <algorithm>
