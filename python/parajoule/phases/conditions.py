@@ -1,6 +1,6 @@
 """The settings and the memory with which a program trains, as facts for its findings.
 
-docs/record.md lists the keys. Only `facts` may be called by a thread that does not train.
+docs/inside-record.md lists the keys. Only `facts` may be called by a thread that does not train.
 """
 
 from __future__ import annotations

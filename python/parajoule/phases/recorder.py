@@ -68,7 +68,7 @@ class Recorder:
 
     and goes on with the lines of `Course`, and with
 
-        F <key> <value>                      a fact; docs/record.md lists them
+        F <key> <value>                      a fact; docs/inside-record.md lists them
     """
 
     def __init__(self, torch: Any, folder: str, import_seconds: float = 0.0) -> None:

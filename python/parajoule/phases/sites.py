@@ -1,4 +1,4 @@
-"""The facts about a training's lines and layers, from its `Table`; docs/record.md lists the keys.
+"""The facts about a training's lines and layers, from its `Table` (docs/inside-record.md).
 
 A stack begins at the line of its site. The user's further frames follow, and then the function of
 a library that the last one has called.

@@ -1,6 +1,6 @@
 """Says where the training thread is when no step has ended for a while.
 
-The fact is `<state> <operation> <frames> <counts> <trail>`, as in docs/record.md. Only
+The fact is `<state> <operation> <frames> <counts> <trail>`, as in docs/inside-record.md. Only
 run/load_standstill.cpp compares the ranks.
 """
 
