@@ -7,7 +7,7 @@ part(importers
   FAST trace_events.cpp trace_gpu.cpp trace_horizon.cpp trace_input.cpp trace_rank.cpp trace_spans.cpp
        trace_steps.cpp
        trace_text.cpp
-       log_nodes.cpp nvidia_smi.cpp nvidia_smi_columns.cpp reading_sink.cpp rounds.cpp
+       log_nodes.cpp nvidia_smi.cpp nvidia_smi_columns.cpp reading_sink.cpp repeated_lines.cpp rounds.cpp
   USES base energy measure meter results statistics store tables
   LINKS trace_libraries
   TESTS power_log_test.cpp

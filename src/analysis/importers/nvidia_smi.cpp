@@ -16,6 +16,7 @@
 #include "analysis/importers/old_run.h"
 #include "analysis/importers/readers.h"
 #include "analysis/importers/reading_sink.h"
+#include "analysis/importers/repeated_lines.h"
 #include "analysis/importers/rounds.h"
 #include "analysis/importers/sensors.h"
 #include "analysis/importers/writers.h"
@@ -262,6 +263,17 @@ class LogReader {
     if (gpu.watch) gpu.watch->add(read);
     keep_limit(gpu);
     for (std::size_t i = 0; i < columns_->kept.size(); ++i) keep(gpu, i, at);
+    require_new_line(read, gpu.last_watts);
+  }
+
+  void require_new_line(std::int64_t read, double watts) {
+    const std::string_view host = columns_->host ? cells_[*columns_->host] : "";
+    if (const std::size_t earlier = repeated_lines_.add(line_, read, watts, host); earlier != 0)
+      throw base::Error(
+          base::Fault::input,
+          fmt::format("{}: the lines up to {} repeat those up to {}, so their energy would count "
+                      "twice; remove the repeats, such as with awk '!seen[$0]++'",
+                      content_.path, line_, earlier));
   }
 
   std::string cell(std::optional<std::size_t> place) const {
@@ -508,6 +520,7 @@ class LogReader {
   LogNodes nodes_;
   std::map<std::string, WriterTurns> turns_;  ///< by the key of a GPU
   MomentCache moments_;
+  RepeatedLines repeated_lines_;
   std::size_t line_warnings_ = 0;
   bool has_unnamed_gpus_ = false, is_guess_ = false;
 

@@ -382,6 +382,22 @@ TEST(NvidiaSmi, DoesNotTakeALoadForTheNumberOfAGpu) {
   EXPECT_EQ(setting_of(read_text(text).runs.at(0), "devices"), "1");
 }
 
+TEST(NvidiaSmi, RefusesCopiesOfOneLogButNotTheLogsOfTwoNodes) {
+  const auto log_of = [](int first, int end, int least_watts) {
+    std::string text = "timestamp, index, power.draw [W]\n";
+    for (int i = first; i < end; ++i)
+      text += fmt::format("2025/11/30 {:02}:{:02}:{:02}.250, 0, {}.00 W\n", i / 3600, i / 60 % 60,
+                          i % 60, least_watts + (i % 7));
+    return text;
+  };
+  for (const auto& [lines, again_from] :
+       {std::pair(60, 0), std::pair(60, 40), std::pair(70'000, 69'000)})
+    EXPECT_THAT([&] { read_text(log_of(0, lines, 100) + log_of(again_from, lines + 9, 100)); },
+                testing::ThrowsMessage<base::Error>(HasSubstr("would count twice")))
+        << again_from;
+  EXPECT_THAT(read_text(log_of(0, 60, 100) + log_of(0, 60, 101)).runs[0].nodes, SizeIs(2));
+}
+
 TEST(NvidiaSmi, RefusesALogThatRunsBackwards) {
   std::string text = "timestamp, index, power.draw [W]\n";
   for (int second = 59; second >= 0; --second)
