@@ -1,13 +1,13 @@
 part(importers
   FILES code_carbon.cpp code_carbon_rows.cpp formats.cpp hdf5.cpp hdf5_library.cpp keep.cpp mlperf.cpp old_run.cpp
         perun.cpp sacct.cpp sacct_energy.cpp sacct_sharing.cpp sensors.cpp study.cpp zeus.cpp
-        aligned.cpp file_parts.cpp nvidia_smi_forms.cpp row_balance.cpp untangle.cpp upgrade.cpp writers.cpp
+        file_parts.cpp nvidia_smi_forms.cpp row_balance.cpp untangle.cpp upgrade.cpp writers.cpp
         packed_file.cpp trace_collectives.cpp trace_files.cpp trace_meter.cpp trace_names.cpp trace_run.cpp
         power_log.cpp
   FAST trace_events.cpp trace_gpu.cpp trace_horizon.cpp trace_input.cpp trace_rank.cpp trace_spans.cpp
        trace_steps.cpp
        trace_text.cpp
-       log_nodes.cpp nvidia_smi.cpp nvidia_smi_columns.cpp reading_sink.cpp repeated_lines.cpp rounds.cpp
+       aligned.cpp log_nodes.cpp nvidia_smi.cpp nvidia_smi_columns.cpp reading_sink.cpp repeated_lines.cpp rounds.cpp
   USES base energy measure meter results statistics store tables
   LINKS trace_libraries
   TESTS power_log_test.cpp

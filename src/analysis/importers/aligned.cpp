@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <set>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -119,6 +120,7 @@ std::optional<Separated> from_dmon(std::string_view names, Lines lines) {
   std::vector<BadLine> bad;
   Words cells;
   std::string row;
+  std::string_view day;
   for (std::string_view line; lines.next(line);) {
     if (line.starts_with('#')) continue;
     split_words(line, cells);
@@ -126,9 +128,12 @@ std::optional<Separated> from_dmon(std::string_view names, Lines lines) {
       bad.push_back({lines.number(), "is not a complete line of nvidia-smi dmon"});
       continue;
     }
-    const std::string_view day = cells[*date];
-    row.assign(day, 0, 4).append("/").append(day, 4, 2).append("/").append(day, 6).append(" ");
-    row.append(cells[*time]).append(",").append(cells[*gpu]).append(",");
+    // A row keeps the date of the one before while that is the same.
+    if (std::exchange(day, cells[*date]) != cells[*date])
+      row = fmt::format("{}/{}/{} ", day.substr(0, 4), day.substr(4, 2), day.substr(6));
+    row.resize(std::string_view("2025/11/30 ").size());
+    row.append(cells[*time]).push_back(',');
+    row.append(cells[*gpu]).push_back(',');
     out.put(lines.number(), row.append(cells[*power] == "-" ? "[N/A]" : cells[*power]));
   }
   return Separated{out.text() + '\n', bad};

@@ -1,4 +1,6 @@
 #include <algorithm>
+#include <array>
+#include <charconv>
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
@@ -44,7 +46,8 @@ class MomentCache {
         text.size() == length + 2 || (text.size() > length + 2 && text[length + 2] == '.');
     const ShortDecimal seconds = has_seconds ? short_decimal(text.substr(length)) : ShortDecimal{};
     if (seconds.scale == 0 || seconds.digits >= 60 * seconds.scale) return moment_of(text);
-    const std::int64_t nanoseconds = seconds.digits * (1'000'000'000 / seconds.scale);
+    // Older processors take three times as long to divide numbers of 64 bits.
+    const std::int64_t nanoseconds = seconds.digits * (1'000'000'000 / int(seconds.scale));
     if (text.substr(0, length) != minute_text_) {
       const auto parsed = moment_of(text);
       if (!parsed) return {};
@@ -213,8 +216,8 @@ class LogReader {
   std::string_view gpu_key() {
     if (names_gpu(cells_)) return cells_[*columns_->key];
     if (places_.empty()) find_places();
-    place_text_ = std::to_string(places_[lines_.number()]);
-    return place_text_;
+    return {place_text_.begin(),
+            std::to_chars(place_text_.begin(), place_text_.end(), places_[lines_.number()]).ptr};
   }
 
   void bad(std::string what) {
@@ -531,7 +534,8 @@ class LogReader {
   std::vector<std::uint8_t> places_;  ///< by the number of a line; empty while all name their GPU
   std::size_t line_ = 0;              ///< its number in the file
   std::vector<std::string_view> cells_;
-  std::string place_text_, writer_name_;
+  std::array<char, 3> place_text_ = {};
+  std::string writer_name_;
 };
 
 }  // namespace
