@@ -158,6 +158,15 @@ class LogReader {
                       content_.path, steps_back_));
   }
 
+  /// Logs that follow each other cannot be divided as if their programs had taken turns.
+  void require_no_step_back() const {
+    if (steps_back_ > 0)
+      throw base::Error(base::Fault::input,
+                        fmt::format("{}: goes back in time, so --nodes cannot divide it; if the "
+                                    "nodes' logs follow each other, give each its header again",
+                                    content_.path));
+  }
+
  private:
   void read_part(const LogPart& part) {
     lines_ = Lines(part.text);
@@ -265,8 +274,9 @@ class LogReader {
     if (gpu.lines.size() == lines_in_batch) mark_pauses(gpu, lines_in_batch - neighbour_lines);
     if (gpu.watch) gpu.watch->add(read);
     keep_limit(gpu);
+    const double watts_before = gpu.last_watts;
     for (std::size_t i = 0; i < columns_->kept.size(); ++i) keep(gpu, i, at);
-    require_new_line(read, gpu.last_watts);
+    if (gpu.last_watts != watts_before) require_new_line(read, gpu.last_watts);
   }
 
   void require_new_line(std::int64_t read, double watts) {
@@ -275,7 +285,7 @@ class LogReader {
       throw base::Error(
           base::Fault::input,
           fmt::format("{}: the lines up to {} repeat those up to {}, so their energy would count "
-                      "twice; remove the repeats, such as with awk '!seen[$0]++'",
+                      "twice; remove the repeated stretch, or import the longest copy alone",
                       content_.path, line_, earlier));
   }
 
@@ -560,6 +570,7 @@ OldFile read_nvidia_smi(const Content& content) {
       reader.require_order();
       return file;
     }
+    if (writers.count == 1 && reader.even_writers() == 1) reader.require_no_step_back();
   }
   const std::size_t nodes = content.nodes.value_or(0);
   // Programs that take turns evenly look like a single faster one, so only the user knows of them.

@@ -398,6 +398,16 @@ TEST(NvidiaSmi, RefusesCopiesOfOneLogButNotTheLogsOfTwoNodes) {
   EXPECT_THAT(read_text(log_of(0, 60, 100) + log_of(0, 60, 101)).runs[0].nodes, SizeIs(2));
 }
 
+TEST(NvidiaSmi, TakesSteadyGpusAfterTheClockWentBack) {
+  std::string text = "timestamp, index, power.draw [W]\n";
+  for (int i = 0; i < 120; ++i)
+    text += fmt::format(
+        "2025/11/30 10:00:{0:02}.250, 0, 60.00 W\n"
+        "2025/11/30 10:00:{0:02}.251, 1, 250.00 W\n",
+        i % 60);
+  EXPECT_NEAR(theirs_of(read_text(text).runs[0]), 119 * 310, 1e-6);
+}
+
 TEST(NvidiaSmi, RefusesALogThatRunsBackwards) {
   std::string text = "timestamp, index, power.draw [W]\n";
   for (int second = 59; second >= 0; --second)

@@ -2,14 +2,13 @@
 
 #include <bit>
 #include <functional>
-#include <utility>
 
 namespace parajoule::importers {
 
 std::size_t RepeatedLines::add(std::size_t line, std::int64_t nanoseconds, double watts,
                                std::string_view host) {
-  // Whole seconds and a steady power may well come again: in autumn, or on another idle node.
-  if (nanoseconds % 1'000'000'000 == 0 || std::exchange(last_watts_, watts) == watts) return 0;
+  // Whole seconds may well come again: in autumn, or on another node.
+  if (nanoseconds % 1'000'000'000 == 0) return 0;
   constexpr std::uint64_t golden_ratio = 0x9E37'79B9'7F4A'7C15;
   std::uint64_t hash = std::uint64_t(nanoseconds) * golden_ratio;
   hash = (hash ^ std::bit_cast<std::uint64_t>(watts)) * golden_ratio;

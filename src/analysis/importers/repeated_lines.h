@@ -12,11 +12,11 @@ namespace parajoule::importers {
 
 class RepeatedLines {
  public:
-  /// Returns the earlier line that ended the same stretch as this one does, or 0.
+  /// Returns the earlier line that ended the same stretch as this one does, or 0. Add only lines
+  /// whose power has changed for their GPU, because idle GPUs look alike.
   std::size_t add(std::size_t line, std::int64_t nanoseconds, double watts, std::string_view host);
 
  private:
-  double last_watts_ = 0;
   std::uint64_t stretch_hash_ = 0;
   std::unordered_map<std::uint64_t, std::size_t> lines_by_hash_;
 };

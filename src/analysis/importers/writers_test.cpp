@@ -85,4 +85,12 @@ TEST(Writers, AreFoundInALogBehindAnother) {
               HasSubstr("2 programs wrote this log at once"));
 }
 
+TEST(Writers, AreNotSoughtInLogsThatFollowEachOtherWithoutAHeader) {
+  const std::string second = shared_log({{400, 100'400, 200}});
+  const std::string log = shared_log({{0, 100'000, 100}}) + second.substr(second.find('\n') + 1);
+  EXPECT_THAT([&] { joules_with_nodes(log, 2); },
+              testing::ThrowsMessage<base::Error>(HasSubstr("give each its header")));
+  EXPECT_NEAR(joules_with_nodes(shared_log({{0, 100'000, 100}}) + second, 2), 60'000, 1);
+}
+
 }  // namespace parajoule::importers::writers_test
