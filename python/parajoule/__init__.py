@@ -22,9 +22,9 @@ program uses GPUs through PyTorch, a metered region also waits for them when it 
 that it covers the work that it launched. Measured and modelled energies are never added to each
 other.
 
-This module needs libparajoule_meter.so. It looks for it at the path in the environment variable
-PARAJOULE_LIBRARY, next to this file, in the installation of the `parajoule` command, and where the
-system's loader finds it. Python 3.7 and later. Licence: Apache 2.0.
+This module needs libparajoule_meter.so, and looks for that library in four places: the path in the
+environment variable PARAJOULE_LIBRARY, the module's own folder, the installation of the `parajoule`
+command, and the system's library path. Python 3.7 and later. Licence: Apache 2.0.
 """
 
 import contextlib
