@@ -124,12 +124,15 @@ class Machine:
         return output
 
     def train(self, settings: Sequence[str], starter: Sequence[str] = ()) -> Path:
-        """The folder of the run's record and checkpoints. The last setting of a key counts."""
+        """The folder of the run's record and checkpoints. The last setting of a key counts.
+
+        The run is on CPUs unless `settings` name a device: a reference must not choose GPUs too.
+        """
         folder = Path(tempfile.mkdtemp(dir=self.folder))
         (folder / "bench.toml").write_text("version = 1\n")
         keys = dict(each.split("=", 1) for each in [
             f"ranks={self.ranks}", f"records={folder}", f"checkpoints={folder}",
-            "schedule=constant", *settings])
+            "schedule=constant", "device=cpu", *settings])
         # The starter must not get the archive's libraries.
         self.run([*starter, "env", *map("=".join, self.for_trainer.items()), self.program, "train",
                   f"{folder}/bench.toml", *(f"--set={key}={value}" for key, value in keys.items())])
