@@ -3,7 +3,8 @@
     endurance_job.py [--steps N] [--seconds S] [--pause S] [--workers N] [--dies N] [--hangs N]
 
 It saves every 20 steps if it has `--steps`, and goes on from there. The first N attempts die or
-hang after 30 steps. The file `end` ends it.
+hang after 30 steps. The file `end` ends it. With `--dies`, updates.RANK.ATTEMPT has the times at
+which the updates began.
 """
 
 import argparse
@@ -42,8 +43,12 @@ with open(f"steps.{rank}.{attempt}", "w", buffering=1) as steps:
         model(x).sum().backward()
         if given.pause:
             time.sleep(given.pause)
+        before_update = time.monotonic()
         optimizer.step()
         print(time.monotonic(), file=steps)
+        if given.dies:
+            with open(f"updates.{rank}.{attempt}", "a") as updates:
+                print(before_update, file=updates)
         if given.steps and step % 20 == 0 and rank == 0:
             torch.save(step, "saved.pt")
         if step - first == 30 and attempt < max(given.dies, given.hangs):

@@ -176,12 +176,16 @@ class Restarts(InFolder):
 
         self.parajoule("runs", "export", "--tensorboard", "board")
         board = EventAccumulator(str(next(self.folder.glob("board/*")))).Reload()
-        points, ends = board.Scalars("train/samples_per_second"), self.ends("steps.0.*")
+        points = board.Scalars("train/samples_per_second")
         self.assertEqual(points[-1].step, 100)
+        # A step ends within the later rank's update, during which a busy machine may pause it.
+        earliest, latest = (list(map(max, self.ends(f"{kind}.0.*"), self.ends(f"{kind}.1.*")))
+                            for kind in ("updates", "steps"))
         for before, point in zip([1] + [point.step for point in points], points):
             first = before + (before in (30, 60))
-            true = 8 * (point.step - first) / (ends[point.step - 1] - ends[first - 1])
-            self.assertAlmostEqual(point.value / true, 1, delta=0.1)
+            seconds = 8 * (point.step - first) / point.value
+            self.assertGreater(seconds, 0.98 * (earliest[point.step - 1] - latest[first - 1]))
+            self.assertLess(seconds, 1.02 * (latest[point.step - 1] - earliest[first - 1]))
 
 
 if __name__ == "__main__":
