@@ -129,8 +129,7 @@ std::expected<std::int64_t, NoUtc> UtcConverter::start_of(const CellTime& time,
 /// Where clocks change within a row, markets write its end by the old clock or by the new one. The
 /// shorter of both lengths is the true one.
 std::optional<std::int64_t> UtcConverter::length_of(const ShownTimes& shown, std::int64_t start) {
-  if (!shown.end) return {};
-  CellTime end = *shown.end;
+  CellTime end = shown.end.value();
   if (end.form == TimeForm::clock) {
     end.nanoseconds += shown.time.nanoseconds / nanoseconds_per_day * nanoseconds_per_day;
     if (end.nanoseconds < shown.time.nanoseconds - nanoseconds_per_hour)
