@@ -12,13 +12,6 @@ bool is_control(char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x
 
 }  // namespace
 
-std::string_view trimmed(std::string_view text) {
-  constexpr std::string_view blank = " \t\r\n";
-  const std::size_t begin = text.find_first_not_of(blank);
-  if (begin == std::string_view::npos) return "";  // fmt 9 would hand a null pointer to memcpy
-  return text.substr(begin, text.find_last_not_of(blank) - begin + 1);
-}
-
 std::string escaped(std::string_view text) {
   std::string line;
   for (const char c : text) {

@@ -6,7 +6,15 @@
 namespace parajoule::base {
 
 /// Without the blanks, tabs and line ends at both ends.
-std::string_view trimmed(std::string_view text);
+constexpr std::string_view trimmed(std::string_view text) {
+  const auto is_blank = [](char sign) {
+    return sign == ' ' || sign == '\t' || sign == '\r' || sign == '\n';
+  };
+  while (!text.empty() && is_blank(text.front())) text.remove_prefix(1);
+  if (text.empty()) return "";  // fmt 9 would hand a null pointer to memcpy
+  while (is_blank(text.back())) text.remove_suffix(1);
+  return text;
+}
 
 /// In one line: control characters as "\n", "\t" or "\x1b".
 std::string escaped(std::string_view text);

@@ -23,11 +23,6 @@ std::size_t begin_of(std::string_view row, char separator) {
   return at;
 }
 
-/// As `base::trimmed`, but most texts have no blank at an end, and need no call.
-inline std::string_view without_blanks(std::string_view text) {
-  return !text.empty() && text.front() > ' ' && text.back() > ' ' ? text : base::trimmed(text);
-}
-
 }  // namespace
 
 Lines::Lines(std::string_view text) : rest_(text) {
@@ -41,7 +36,7 @@ bool Lines::next(std::string_view& line) {
     rest_.remove_prefix(std::min(end + 1, rest_.size()));
     ++number_;
     if (line.ends_with('\r')) line.remove_suffix(1);
-    if (!without_blanks(line).empty()) return true;
+    if (!base::trimmed(line).empty()) return true;
   }
   return false;
 }
@@ -77,7 +72,7 @@ bool Rows::next(std::string_view& row) {
     ended_ = end < rest_.size();
     rest_.remove_prefix(std::min(end + 1, rest_.size()));
     if (row.ends_with('\r')) row.remove_suffix(1);
-    if (!without_blanks(row).empty()) return true;
+    if (!base::trimmed(row).empty()) return true;
   }
   return false;
 }
@@ -91,7 +86,7 @@ bool take_cell(std::string_view& row, char separator, Cell& cell) {
     end = row.find(separator, close);
   } else {
     end = row.find(separator);
-    cell = {without_blanks(
+    cell = {base::trimmed(
                 {row.begin() + std::min(begin, end), row.begin() + std::min(end, row.size())}),
             false};
   }
