@@ -3,8 +3,8 @@
 # them. The static Expat of Debian 13 cannot go into a shared library.
 set_source_files_properties(logged_meter.cpp wall.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 part(energy BUSY SEQUENTIAL
-  FILES account.cpp condense.cpp curve.cpp counter.cpp counting.cpp cross_check.cpp
-    figures.cpp gpu_use.cpp
+  FILES account.cpp check_power.cpp checked_source.cpp condense.cpp curve.cpp counter.cpp
+    counter_losses.cpp counting.cpp cross_check.cpp figures.cpp gpu_use.cpp
     reading.cpp study.cpp timing.cpp total.cpp logged_meter.cpp wall.cpp
   FAST integrate.cpp integrate_counter.cpp integrate_power.cpp pieces.cpp plausible.cpp points.cpp
   USES base tables

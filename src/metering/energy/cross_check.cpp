@@ -1,20 +1,18 @@
 #include "metering/energy/cross_check.h"
 
 #include <algorithm>
-#include <cmath>
 #include <optional>
-#include <set>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include <fmt/format.h>
 
+#include "metering/energy/check_power.h"
+#include "metering/energy/checked_source.h"
+#include "metering/energy/counter_losses.h"
 #include "metering/energy/counting.h"
 #include "metering/energy/curve.h"
-#include "metering/energy/pieces.h"
 #include "metering/energy/plausible.h"
-#include "metering/energy/points.h"
 #include "metering/energy/timing.h"
 
 namespace parajoule::energy {
@@ -23,49 +21,6 @@ namespace {
 using base::Joules;
 using base::Seconds;
 using base::Watts;
-
-/// A source's readings with their account.
-struct CheckedSource {
-  const Series& series;
-  SourceAccount& account;
-
-  const Description& description() const { return series.description; }
-  Seconds update() const { return description().update_period.value_or(Seconds(0)); }
-  /// Returns the usual time between readings. The source must have an energy.
-  Seconds distance() const {
-    return series.condensed ? series.condensed->usual_distance
-                            : usual_distance(points_of(series, Seconds(0)));
-  }
-  /// Returns the shortest time in which a working sensor is sure to show something new.
-  Seconds shortest_stall() const { return std::max(Seconds(1), 10 * update()); }
-};
-
-/// A stretch of readings with one value.
-struct Standstill {
-  Span span;
-  double next_step = 0;  ///< 0 if no other value follows
-};
-
-/// Returns the standstills that lie in `span` for at least `shortest`, cut to it.
-std::vector<Standstill> standstills(const Series& series, Span span, Seconds shortest) {
-  std::vector<Standstill> found;
-  std::optional<Point> first;
-  Seconds last{0};
-  const auto end_standstill = [&](double next_step) {
-    const Span still = Span{first->at, last}.within(span);
-    if (still.length() > Seconds(0) && still.length() >= shortest)
-      found.push_back({.span = still, .next_step = next_step});
-  };
-  for (const Row& row : series.rows) {
-    const double* value = std::get_if<double>(&row.reading);
-    if (value == nullptr) continue;
-    if (first && *value != first->value) end_standstill(*value - first->value);
-    if (!first || *value != first->value) first = Point{row.at, *value};
-    last = row.at;
-  }
-  if (first) end_standstill(0);
-  return found;
-}
 
 std::optional<Span> longest_standstill(const CheckedSource& source, Span span) {
   const auto all = standstills(source.series, span, source.shortest_stall());
@@ -102,62 +57,6 @@ std::optional<Slice> slice_below(const CheckedSource& counter, const CheckedSour
   return {};
 }
 
-// A power alone.
-
-/// Returns what the straight lines across a power's long outages may be off by, because the device
-/// may have rested or worked all that time.
-Joules error_in_outages(const CheckedSource& power, Span span) {
-  constexpr double work_over_rest = 8;         // A large GPU rests at about 90 of its 700 W.
-  constexpr double least_missed_readings = 5;  // The scatter of readings covers a shorter gap.
-  std::vector<std::pair<Point, Point>> outages;
-  std::optional<Point> last;
-  Extent seen;
-  bool has_failed = false;
-  for (const Row& row : rows_near(power.series.rows, span)) {
-    const double* watts = std::get_if<double>(&row.reading);
-    has_failed |= watts == nullptr;
-    if (watts == nullptr) continue;
-    const Point point{row.at, *watts};
-    if (std::exchange(has_failed, false) && last) outages.emplace_back(*last, point);
-    last = point;
-    seen.take(*watts);
-  }
-  if (outages.empty()) return {};
-  const double highest =
-      std::max(seen.high, power.description().limit.value_or(work_over_rest * seen.low));
-  const Seconds distance = power.distance();
-  Joules error{0};
-  for (const auto& [before, after] : outages) {
-    const Seconds unread = after.at - before.at;
-    const Seconds time = Span{before.at, after.at}.within(span).length();
-    if (unread <= least_missed_readings * distance || unread > longest_bridge(distance) ||
-        time <= (1 - about_all) * span.length())
-      continue;
-    const double assumed = (before.value + after.value) / 2;
-    error += Watts{std::max(assumed, highest - assumed)} * time;
-  }
-  return error;
-}
-
-/// Returns the energy of the peaks that a sensor may have missed, if it sees only a part of the
-/// time.
-Joules error_of_unseen_peaks(const CheckedSource& power) {
-  // With 95 % confidence, what no reading shows is rarer than three readings.
-  constexpr double unseen_readings = 3;
-  const Seconds window = power.description().window.value_or(Seconds(0));
-  if (window <= Seconds(0)) return {};
-  const Seconds period = std::max(power.update(), power.distance());
-  const Seconds unseen =
-      std::clamp(unseen_readings * (period - window), Seconds(0), power.account.covered);
-  return (peak_over_rating - 1) * *power.account.mean_power * unseen;
-}
-
-void check_power(const CheckedSource& power, Span span) {
-  if (!power.account.energy) return;
-  power.account.uncertainty.resolution +=
-      error_of_unseen_peaks(power) + error_in_outages(power, span);
-}
-
 // A counter and the power of its device.
 
 /// Returns why the power shows that the counter froze; empty if it does not.
@@ -172,13 +71,6 @@ std::string frozen_counter(const CheckedSource& counter, const CheckedSource& po
   if (*meanwhile.energy <= *peak * (2 * std::max(counter.update(), power.distance()))) return "";
   return fmt::format("did not change for {:.1f} s while {:.1f} W were drawn",
                      still->length().count(), meanwhile.mean_power->value);
-}
-
-std::string slipping_counter(const Series& counter, Span span) {
-  constexpr std::int64_t slips_of_one_reset = 2;  // an odd reading, and one that agrees with it
-  const GapCounts gaps = count_gaps(counter, span);
-  const std::int64_t slips = gaps.of(Gap::Cause::reset) + gaps.of(Gap::Cause::implausible);
-  return slips > slips_of_one_reset ? fmt::format("jumped in {} readings", slips) : "";
 }
 
 /// A power may well be constant. It has frozen only if the counter agrees with it at other times,
@@ -266,121 +158,7 @@ void check_against_witness(const CheckedSource& counter, const CheckedSource& wi
                      slice->drawn.value));
 }
 
-// A counter alone.
-
-/// Returns how long the counter may stand still, by its stated period and by its other readings.
-std::optional<Seconds> longest_usual_standstill(const CheckedSource& counter) {
-  constexpr double margin = 5;
-  constexpr std::size_t few_changes = 5;
-  constexpr Seconds without_a_pace{5};
-  std::vector<Point> changes = points_of(counter.series, Seconds(0));
-  const auto repeated = std::ranges::unique(changes, {}, &Point::value);
-  changes.erase(repeated.begin(), repeated.end());
-  const Seconds stated = margin * 2 * counter.update();
-  if (changes.size() > few_changes) return std::max(stated, margin * usual_distance(changes));
-  if (!counter.description().update_period) return {};
-  return std::max(stated, without_a_pace);
-}
-
-bool has_reset(const Series& counter, Span span) {
-  return std::ranges::any_of(rows_near(counter.rows, span), [&](const Row& row) {
-    const auto* gap = std::get_if<Gap>(&row.reading);
-    return gap != nullptr && gap->cause == Gap::Cause::reset && row.at > span.begin &&
-           row.at <= span.end;
-  });
-}
-
-/// Returns the time in which a counter stood still, and whose energy no later step has brought.
-Seconds stalled_time(const CheckedSource& counter, Span span) {
-  constexpr double least_steps = 100;      // A coarse counter stands still at a low power.
-  constexpr double least_caught_up = 0.5;  // of the energy at the mean power
-  if (counter.description().may_rest) return Seconds(0);
-  const auto all = standstills(counter.series, span, 10 * counter.update());
-  const auto usual = all.empty() ? std::nullopt : longest_usual_standstill(counter);
-  Seconds stalled{0};
-  for (const Standstill& still : all) {
-    const double expected = (*counter.account.mean_power * still.span.length()).value;
-    if (usual && still.span.length() > *usual && still.next_step < least_caught_up * expected &&
-        expected > least_steps * counter.description().resolution.value_or(0) &&
-        !has_reset(counter.series, still.span))
-      stalled += still.span.length();
-  }
-  return stalled;
-}
-
-/// The times whose energy a counter's later readings do not make up for.
-struct Outages {
-  Seconds in_resets{0};      ///< from the last reading to a reset that followed at once
-  Seconds before_resets{0};  ///< The counter did not answer, as when a driver is reloaded.
-  Seconds with_unseen_wraps{0};
-};
-
-Outages outages_of(const Series& counter, Span span) {
-  Outages outages;
-  std::optional<Seconds> last_value;
-  GapCounts since_value;
-  for (const Row& row : counter.rows) {
-    const auto* gap = std::get_if<Gap>(&row.reading);
-    if (gap != nullptr) since_value.add(*gap);
-    if (gap != nullptr && gap->cause != Gap::Cause::reset && gap->cause != Gap::Cause::missed_wrap)
-      continue;
-    const Seconds time = Span{last_value.value_or(row.at), row.at}.within(span).length();
-    if (since_value.of(Gap::Cause::missed_wrap) > 0)
-      outages.with_unseen_wraps += time;
-    else if (gap != nullptr && since_value.of(Gap::Cause::failed) > 0)
-      outages.before_resets += time;
-    else if (gap != nullptr && since_value.of(Gap::Cause::implausible) > 0)
-      outages.in_resets += counter.condensed ? counter.condensed->usual_distance : time;
-    last_value = row.at;
-    since_value = {};
-  }
-  return outages;
-}
-
-/// A counter that keeps jumping may agree with itself by chance, and take its false steps for
-/// energy. Returns how much more the steps around its resets have than those elsewhere.
-Joules false_energy_in_slips(const CheckedSource& counter, Span span) {
-  constexpr std::size_t steps_around = 2;
-  if (slipping_counter(counter.series, span).empty()) return {};
-  std::vector<Point> points;
-  std::set<std::size_t> suspects;  // the places of the points that end such a step
-  for (const Row& row : counter.series.rows) {
-    const auto* gap = std::get_if<Gap>(&row.reading);
-    if (gap == nullptr)
-      points.push_back({row.at, std::get<double>(row.reading)});
-    else if (gap->cause == Gap::Cause::reset)
-      for (std::size_t i = points.size() - std::min(points.size(), steps_around);
-           i <= points.size() + steps_around; ++i)
-        suspects.insert(i);
-  }
-  Joules energy{0};
-  Seconds time{0};
-  for (const std::size_t i : suspects) {
-    if (i == 0 || i >= points.size()) continue;
-    const Span step{points[i - 1].at, points[i].at};
-    const Seconds inside = step.within(span).length();
-    if (inside <= Seconds(0)) continue;
-    energy += Joules{points[i].value - points[i - 1].value} * (inside / step.length());
-    time += inside;
-  }
-  const SourceAccount& whole = counter.account;
-  if (time >= about_all * whole.covered) return energy;
-  const Watts elsewhere = (*whole.energy - energy) / (whole.covered - time);
-  return {std::abs((energy - elsewhere * time).value)};
-}
-
-/// The time with unseen wraps keeps its energy, which is a lower bound.
-void cut_lost_time(const CheckedSource& counter, const Outages& outages, Span span) {
-  SourceAccount& account = counter.account;
-  const Seconds without_energy = stalled_time(counter, span) + outages.before_resets;
-  const Seconds lost = without_energy + outages.with_unseen_wraps;
-  if (lost <= (1 - about_all) * span.length() || without_energy >= account.covered) return;
-  account.mean_power = *account.energy / (account.covered - without_energy);
-  if (account.peak_power) account.peak_power = std::max(account.peak_power, account.mean_power);
-  account.covered = std::max(account.covered - lost, Seconds(0));
-  account.remarks.push_back(fmt::format("covers {:.2f} s of {:.2f} s: the counter lost the rest",
-                                        account.covered.count(), span.length().count()));
-}
+// All checks of a counter.
 
 /// The built-in graphics of a processor may be off, so its counter may rest.
 void excuse_standstill(SourceAccount& part) {
