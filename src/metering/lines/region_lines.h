@@ -36,7 +36,7 @@
 
 namespace parajoule::lines {
 
-/// What a rank has seen of its model and its communication; docs/record.md lists the keys.
+/// What a rank has seen of its model and its communication; docs/inside-record.md lists the keys.
 using Facts = std::map<std::string, std::string, std::less<>>;
 
 struct ToldScore {

@@ -1,7 +1,7 @@
 #pragma once
 
 // What a trace of PyTorch's profiler shows beyond steps and phases, as the settings `trace.*` of a
-// record (docs/record.md). Times and counts are sums over the ranks.
+// record (docs/inside-traces.md). Times and counts are sums over the ranks.
 
 #include <cstdint>
 #include <optional>

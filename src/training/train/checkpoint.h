@@ -25,7 +25,8 @@
 namespace parajoule::train {
 
 // A split model in a checkpoint: each rank's file has its shard of some flat vectors, and the
-// shared file says where the shards and the parameters lie. docs/checkpoint.md has the entries.
+// shared file says where the shards and the parameters lie. docs/inside-formats.md has the
+// entries.
 
 /// The contents of some ranks' files, by rank.
 using RankFiles = std::map<int, base::Archive>;

@@ -1,6 +1,6 @@
 #pragma once
 
-// One archive in one file. docs/checkpoint.md has the bytes.
+// One archive in one file. docs/inside-formats.md has the bytes.
 
 #include <array>
 #include <cstddef>

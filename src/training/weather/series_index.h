@@ -1,6 +1,6 @@
 #pragma once
 
-// What a folder of prepared weather says of itself, as text: `series.json`. docs/weather-files.md
+// What a folder of prepared weather says of itself, as text: `series.json`. docs/inside-formats.md
 // describes it.
 
 #include <string>

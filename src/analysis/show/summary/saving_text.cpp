@@ -41,9 +41,10 @@ nlohmann::json saving_json(const std::optional<saver::Proof>& proof) {
 }
 
 std::string saving_hint(const run::Run& run) {
-  // docs/results.md has the evidence for both bounds.
+  // Of the 90 published curves above this load, 89 offer a saving of over 2 %; of the other
+  // 127, 58.
   constexpr double high_load = 0.7;
-  constexpr base::Seconds long_enough{600};
+  constexpr base::Seconds long_enough{600};  // A shorter training is over before the search is.
   if (!run.training || run.training->loop() < long_enough || run.saves_energy() ||
       run.command.power_cap)
     return {};
