@@ -206,6 +206,19 @@ TEST(MeasureEnding, ShowsTheMeterOfAWholeNodeBesideTheTotals) {
   EXPECT_THAT(text, Not(HasSubstr("warning")));
 }
 
+TEST(MeasureEnding, GivesTheCostOfWholeNodesIfAllHaveAMeter) {
+  energy::SourceAccount outlet = source("outlet", Label::measured, 3.6e6);
+  outlet.description.device_kind = "outlet";
+  const energy::SourceAccount processor = source("cpu", Label::measured, 1.8e6);
+  const run::Conversions conversions{.pue = 2, .price = 3};
+  run::Run run = account_with({outlet, processor});
+  const std::string text = ending_of(run, 100, conversions);
+  EXPECT_THAT(text, HasSubstr("cost at 3 per kWh and PUE 2, whole nodes: measured 6.00 ± 0.6"));
+  EXPECT_THAT(text, HasSubstr("with PUE 2, whole nodes: measured 2.00 ± 0.2"));
+  run.nodes.push_back(account_with({processor}).nodes[0]);
+  EXPECT_THAT(ending_of(run, 100, conversions), Not(HasSubstr("whole nodes: ")));
+}
+
 TEST(MeasureEnding, HasFifteenLinesForALargeJobWithEverything) {
   energy::SourceAccount failing = source("GPU 0", Label::measured, 150);
   failing.covered = Seconds(5);

@@ -39,8 +39,10 @@ std::string job_amount_text(const run::Job& job, run::Job::Factor factor, const 
   std::vector<std::string> texts;
   for (const energy::Label label : run::labels)
     if (const auto amount = job.amount(factor, label); amount && cost.energy(label).value > 0)
-      texts.push_back(
-          fmt::format("{}{} {}", terminal::rounded(*amount), unit, energy::name_of(label)));
+      texts.push_back(fmt::format(
+          "{}{} {}",
+          factor == &run::Conversions::price ? cost_text(*amount) : terminal::rounded(*amount),
+          unit, energy::name_of(label)));
   return fmt::to_string(fmt::join(texts, ", "));
 }
 

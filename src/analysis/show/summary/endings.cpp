@@ -209,18 +209,7 @@ std::string totals_line(const energy::Totals& totals, const terminal::EnergyUnit
 
 std::string wholes_line(const std::vector<energy::NodeAccount>& nodes,
                         const terminal::EnergyUnit& unit) {
-  energy::Totals totals;
-  std::size_t metered = 0;
-  for (const energy::NodeAccount& node : nodes) {
-    const auto whole = std::ranges::find_if(node.sources, [](const energy::SourceAccount& source) {
-      const std::string& kind = source.description.device_kind;
-      return source.energy && (kind == "node" || kind == "outlet");
-    });
-    if (whole == node.sources.end()) continue;
-    const energy::Description& is = whole->description;
-    totals.add(is.label, *whole->energy, whole->uncertainty, energy::sensor_type(is));
-    ++metered;
-  }
+  const auto [totals, metered] = whole_nodes_of(nodes);
   if (metered == 0) return {};
   return fmt::format(
       "{}, not added above{}", totals_line(totals, unit),

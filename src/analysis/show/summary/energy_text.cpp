@@ -114,6 +114,27 @@ std::string sources_text(const std::vector<run::Node>& nodes, terminal::Look loo
   return text;
 }
 
+std::string cost_text(double amount, double uncertainty) {
+  constexpr double smallest_coin = 0.01;
+  return amount < smallest_coin ? terminal::money_text(amount)
+                                : terminal::rounded(amount, uncertainty);
+}
+
+WholeNodes whole_nodes_of(const std::vector<energy::NodeAccount>& nodes) {
+  WholeNodes all;
+  for (const energy::NodeAccount& node : nodes) {
+    const auto whole = std::ranges::find_if(node.sources, [](const energy::SourceAccount& source) {
+      const std::string& kind = source.description.device_kind;
+      return source.energy && (kind == "node" || kind == "outlet");
+    });
+    if (whole == node.sources.end()) continue;
+    const energy::Description& is = whole->description;
+    all.totals.add(is.label, *whole->energy, whole->uncertainty, energy::sensor_type(is));
+    ++all.metered;
+  }
+  return all;
+}
+
 std::string wholes_text(const std::vector<energy::NodeAccount>& nodes, terminal::Look look) {
   terminal::Table table({{}, {.align = Align::right}, {.most = 60}});
   std::string remarks;

@@ -39,6 +39,9 @@ std::string total_text(const std::optional<energy::Total<label>>& total) {
          (total->partial().empty() ? "" : " (partial)");
 }
 
+/// Returns an amount of money with its uncertainty, or "under 0.01". 0 stands for an unknown one.
+std::string cost_text(double amount, double uncertainty = 0);
+
 /// The source that speaks for a device in a table.
 struct ListedSource {
   const energy::SourceAccount* source;
@@ -51,6 +54,13 @@ std::vector<ListedSource> listed_sources(const run::Node& node);
 
 /// Every device: label, energy, mean power, and below what it covers.
 std::string sources_text(const std::vector<run::Node>& nodes, terminal::Look look);
+
+/// The first meter of each whole node, added up.
+struct WholeNodes {
+  energy::Totals totals;
+  std::size_t metered = 0;  ///< the nodes that have such a meter
+};
+WholeNodes whole_nodes_of(const std::vector<energy::NodeAccount>& nodes);
 
 /// The meters of whole nodes: each a total beside the others, and what it has over the measured
 /// parts. Empty without such a meter.

@@ -117,18 +117,23 @@ void add_converted(const std::optional<energy::Total<label>>& total, const Conve
                      conversion.factor * base::kilowatt_hours(total->uncertainty().whole())});
 }
 
-std::vector<Converted> converted(const run::Run& run, const Conversion& conversion) {
+std::vector<Converted> converted(const energy::Totals& totals, const Conversion& conversion) {
   std::vector<Converted> amounts;
-  add_converted(run.whole.totals.measured, conversion, amounts);
-  add_converted(run.whole.totals.modelled, conversion, amounts);
+  add_converted(totals.measured, conversion, amounts);
+  add_converted(totals.modelled, conversion, amounts);
   return amounts;
 }
 
-std::string amount_text(const Converted& amount) {
-  constexpr double smallest_coin = 0.01;
-  return amount.what == "cost" && amount.value < smallest_coin
-             ? terminal::money_text(amount.value)
-             : terminal::rounded(amount.value, amount.half_width);
+/// Returns "measured 2.47 ± 0.25 g; modelled 0.6 ± 0.3 g", or "none".
+std::string amounts_text(const energy::Totals& totals, const Conversion& conversion) {
+  std::vector<std::string> texts;
+  for (const Converted& amount : converted(totals, conversion))
+    texts.push_back(fmt::format("{} {}{}{}", energy::name_of(amount.label),
+                                amount.what == "cost"
+                                    ? cost_text(amount.value, amount.half_width)
+                                    : terminal::rounded(amount.value, amount.half_width),
+                                amount.unit.empty() ? "" : " ", amount.unit));
+  return texts.empty() ? "none" : fmt::to_string(fmt::join(texts, "; "));
 }
 
 }  // namespace
@@ -221,7 +226,7 @@ std::vector<std::string> unmetered_reasons(const run::Run& run) {
 std::vector<Converted> amounts_of(const run::Run& run) {
   std::vector<Converted> all;
   for (const Conversion& conversion : wanted(run.conversions))
-    for (const Converted& amount : converted(run, conversion)) all.push_back(amount);
+    all.append_range(converted(run.whole.totals, conversion));
   return all;
 }
 
@@ -241,15 +246,16 @@ std::vector<Converted> amounts_of(const run::Job& job) {
 }
 
 std::vector<std::string> converted(const run::Run& run) {
+  const WholeNodes wholes = whole_nodes_of(run.accounts());
+  // The meters of some nodes would give a bill that is too low.
+  const bool has_bill = wholes.metered > 0 && wholes.metered == run.nodes.size() && !run.sample;
   std::vector<std::string> lines;
   for (const Conversion& conversion : wanted(run.conversions)) {
-    std::vector<std::string> amounts;
-    for (const Converted& amount : converted(run, conversion))
-      amounts.push_back(fmt::format("{} {}{}{}", energy::name_of(amount.label), amount_text(amount),
-                                    amount.unit.empty() ? "" : " ", amount.unit));
     lines.push_back(
-        fmt::format("{}: {}", conversion.title,
-                    amounts.empty() ? "none" : fmt::format("{}", fmt::join(amounts, "; "))));
+        fmt::format("{}: {}", conversion.title, amounts_text(run.whole.totals, conversion)));
+    if (has_bill)
+      lines.push_back(fmt::format("{}, whole nodes: {}", conversion.title,
+                                  amounts_text(wholes.totals, conversion)));
   }
   return lines;
 }
