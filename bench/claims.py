@@ -70,21 +70,24 @@ class Claim(NamedTuple):
     def basis(self, result: Result) -> str:
         return result.basis + (" (a calibration)" if self.is_calibration(result) else "")
 
-    def sentence(self) -> str:
-        """The claim, our figures, and for a verdict that is open, what it lacks."""
+    def statement(self) -> str:
+        figure = f" ({self.published})" if self.published else ""
+        return f"{self.text}{figure}"
+
+    def outcome(self) -> str:
+        """Our figures and, for a verdict that is open, what the study lacks."""
         parts = []
         shared_lack = LACKS.get(self.text)
         for result in self.results:
-            lack = re.search(r"it lacks [^;]*", result.reason)
-            own_lack = lack[0] if lack and not (shared_lack and result.here) else ""
-            place = "here" if result.basis == "simulated" else f"on {self.basis(result)}"
-            parts.append(f"{place}, {', but '.join(filter(None, [result.figure(), own_lack])) or result.reason}")
+            lack = re.search(r"it lacks ([^;]*)", result.reason)
+            own_lack = f"the study lacks {lack[1]}" if lack and not (shared_lack and result.here) else ""
+            place = "Simulated" if result.basis == "simulated" else f"On {self.basis(result)}"
+            parts.append(f"{place}: {', but '.join(filter(None, [result.figure(), own_lack])) or result.reason}.")
         if shared_lack:
-            parts.append(f"the study lacks {shared_lack}")
+            parts.append(f"The study lacks {shared_lack}.")
         elif self.verdict() == "undecided" and not any("it lacks" in each.reason for each in self.results):
-            parts.append("the tasks disagree, so it lacks the paper's own")
-        figure = f" ({self.published})" if self.published else ""
-        return f"Claimed: {self.text}{figure}; {'; '.join(parts)}."
+            parts.append("The tasks disagree, so the study lacks the paper's own task.")
+        return " ".join(parts)
 
 
 class Paper(NamedTuple):
@@ -142,9 +145,9 @@ def summary(papers: list[Paper]) -> str:
 
 
 def markdown(papers: list[Paper]) -> str:
-    rows = [["paper", "verdict", "main claim"], ["---"] * 3]
+    rows = [["paper", "verdict", "its main claim", "our result"], ["---"] * 4]
     rows += [[f"[{paper.name}](../bench/claims/{paper.study}.toml)", paper.claims[0].verdict(),
-              paper.claims[0].sentence()] for paper in papers]
+              paper.claims[0].statement(), paper.claims[0].outcome()] for paper in papers]
     return summary(papers) + "\n" + "".join(f"| {' | '.join(row)} |\n" for row in rows)
 
 

@@ -76,7 +76,7 @@ def plain(folder):
     study = write_study(folder, PLAIN)
     assert runs_in(run(folder, sys.executable, ROOT / "bench/claims.py", BUILD, study, "--to=.")) == 5
     table, page = (folder / "verdicts.md").read_text(), (folder / "index.html").read_text()
-    assert "| agrees | Claimed: even has less time than slow; here, 4 times as fast, which is within 25 %. |" in table, table
+    assert "| agrees | even has less time than slow | Simulated: 4 times as fast, which is within 25 %. |" in table, table
     assert "<td>undecided<td>agrees, but with slow.factor halved: direction only" in page, page
     assert "the gain is 2 to 8, which includes" in page and "<td>not tested<td>it lacks the traces" in page, page
     folder = folder / "teacher"
