@@ -147,7 +147,8 @@ class ManagedMethod(Method):
 
 
 class Methods:
-    """One method for each optimizer of a framework. All ranks make each call together."""
+    """The `Method` objects of a training, one for each of its optimizers. All ranks make each call
+    together."""
 
     def __init__(self, name: str, pairs: Sequence[tuple[torch.nn.Module, Any]],
                  options: dict[str, Any]) -> None:
@@ -185,7 +186,7 @@ class Methods:
 
     @contextlib.contextmanager
     def averaged(self) -> Iterator[None]:
-        """As Method.averaged, but it may be nested, and does nothing after `finish`."""
+        """Works like `Method.averaged`, but may be nested, and does nothing after `finish`."""
         if self._averaged is not None or self.finished:
             yield
             return

@@ -41,14 +41,17 @@ class Method:
         sampler: The `Sampler` of the training data. Ranks are then weighted by their samples, and
             the method's state includes the sampler's.
         scaler: The `GradScaler` that scales the loss. `step()` calls its `step` and `update`.
-        passes: The number of backward passes in a step or in its closure. Only the last all-reduces.
+        passes: The number of backward passes in a step or in its closure. Gradients are
+            all-reduced only in the last pass.
         steps_per_epoch: The length of an epoch, such as `len(loader)`, for the methods that depend
             on the epoch (docs/pytorch.md). `step()` then needs the loss.
         epochs: The number of epochs, for the same methods. It needs `steps_per_epoch`.
         shared_memory: If False, ranks of one machine also communicate through `torch.distributed`.
-        ranks_per_node: Counts this many consecutive ranks as a node, to try several on one machine.
-        across: Forms groups that train synchronously and each count as one rank of the method. Give
-            the `DeviceMesh` dimension, or the process group, with one rank of each group.
+        ranks_per_node: Treats this many consecutive ranks as a node, so that you can try several
+            nodes on one machine.
+        across: Divides the ranks into groups. A group trains synchronously, and the method treats it
+            as one rank. Give the `DeviceMesh` dimension, or the process group, that holds one rank
+            of each group.
         group_size: Forms such groups of this many consecutive ranks. If the method has an option of
             this name, it sets that option instead.
         **options: The method's options, such as `period=8`. `parajoule methods NAME` lists them.
@@ -167,7 +170,8 @@ class Method:
     @contextlib.contextmanager
     def no_sync(self) -> Iterator[None]:
         """A context manager in which backward passes all-reduce nothing, as in DDP's `no_sync()`.
-        They leave this rank's own gradients, for the next pass or the step to all-reduce."""
+        Each rank keeps its own gradients, until the next pass outside the context, or the step,
+        all-reduces them."""
         gradients = self._training.gradients
         before, gradients.no_sync = gradients.no_sync, True
         try:

@@ -45,8 +45,8 @@ class Sampler(torch.utils.data.Sampler):
             if a rank would get a single sample.
         speeds: One number per rank. The global batch is divided in proportion to them.
         load_balancing: Whether the fast ranks of an asynchronous method take batches of slow ones.
-            With "auto" they do unless the program is seen to count steps, with "dynamic" always,
-            and with "fixed" never.
+            With "dynamic" they always do, and with "fixed" never. With "auto" they do, unless the
+            sampler finds that the program counts its steps.
         rank, ranks: This rank and the number of ranks that divide the data; by default those of
             `torch.distributed`. Give `rank=0, ranks=1` if each rank has its own data set. If they
             differ from the `Method`'s, the ranks add up their sample counts in each step.
@@ -180,7 +180,8 @@ class Sampler(torch.utils.data.Sampler):
 
     def advance(self) -> None:
         """Reports that the training loop has received its next batch. Your own `DataLoader` needs
-        this call for each batch. With `loader()`, the calls replace the sampler's own counting."""
+        this call for each batch. If you call it while you use `loader()`, the sampler counts your
+        calls instead of the batches that it has handed out."""
         self._tracker.advance()
 
     def end_epoch(self) -> None:

@@ -113,7 +113,7 @@ void add_generate(CLI::App& app, Chosen& chosen) {
   add_typed(*command, "--tokens", arguments->tokens, "N", "number of new tokens (default: 400)")
       ->check(terminal::within(1, 1'000'000));
   add_typed(*command, "--temperature", arguments->temperature, "T",
-            "divides the logits; 0 takes the most probable token (default: 0.8)")
+            "the logits are divided by this; 0 takes the most probable token (default: 0.8)")
       ->check(terminal::within(0.0, 100.0));
   add_typed(*command, "--seed", arguments->seed, "N", "seed of the random numbers (default: 0)");
   command->add_flag("--logits", arguments->logits, "also print the logits of each new token")

@@ -68,7 +68,7 @@ void add_calibrate(CLI::App& app, Chosen& chosen) {
       ->check(terminal::within(0, 1e6));
   command
       ->add_option("--transport", arguments->transport,
-                   "between nodes, as in your experiments: auto (default), tls or ucx")
+                   "transport between nodes, as in your experiments: auto (default), tls or ucx")
       ->type_name("NAME")
       ->check(CLI::IsMember({"auto", "tls", "ucx"}).description(""));
   command->add_option("--seconds", arguments->seconds, "measure for about this long (default: 30)")

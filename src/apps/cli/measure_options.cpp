@@ -197,8 +197,8 @@ void add_job(const MeasureArguments& arguments, const std::optional<measure::Tas
 void add_saving_options(CLI::App& app, saver::SavingOptions& options) {
   app.add_option_function<std::string>(
          "--save-energy", [&options](const std::string& text) { options.slowdown = text; },
-         "lower NVIDIA GPUs' power limits within this slowdown of a training, such as 5%, and "
-         "report the saving; needs root or --set-limit-with")
+         "lower NVIDIA GPUs' power limits, slowing the training by at most this much, such as 5%, "
+         "and report the saving; needs root or --set-limit-with")
       ->type_name("PERCENT");
   app.add_option_function<std::string>(
          "--set-limit-with", [&options](const std::string& text) { options.set_with = text; },
@@ -214,8 +214,9 @@ void add_other_meters(CLI::App& app, OtherMeters& meters, WallFiles wall) {
   add_typed(app, "--credentials", meters.credentials, "FILE",
             "file with its user and password, of mode 0600");
   if (wall == WallFiles::taken)
-    add_typed(app, "--wall", meters.wall, "FILE",
-              "log of a wall meter, added to the record by time when the run ends")
+    add_typed(
+        app, "--wall", meters.wall, "FILE",
+        "log of a wall meter; when the run ends, the readings of its time are added to the record")
         ->expected(1)
         ->take_all();
 }
@@ -248,8 +249,9 @@ void add_options(CLI::App& app, MeasureArguments& arguments) {
             "folder of the records (default: PARAJOULE_RECORDS, else records)");
   add_typed(app, "--continues", arguments.continues, "RUN",
             "count this as the next attempt of an earlier run: its id, its name, or last");
-  add_typed(app, "--detail-hours", arguments.detail_hours, "HOURS",
-            "keep every reading and phase for so long (default: PARAJOULE_DETAIL_HOURS, else 2)");
+  add_typed(
+      app, "--detail-hours", arguments.detail_hours, "HOURS",
+      "keep every reading and phase for this many hours (default: PARAJOULE_DETAIL_HOURS, else 2)");
   add_typed(
       app, "--pue", arguments.pue, "RATIO",
       "also report the energy times this PUE: energy of the building / energy of its machines");

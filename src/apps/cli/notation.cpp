@@ -37,13 +37,14 @@ void add_notation(CLI::App& command, NotationArguments& arguments) {
 
 void add_columns_option(CLI::App& command, NotationArguments& arguments) {
   add_typed(command, "--columns", arguments.columns, "NAMES",
-            "what a table of times and values leaves open, such as time=Start,value=Load,unit=kW: "
+            "names the columns or units that a table leaves unclear, such as "
+            "time=Start,value=Load,unit=kW: "
             "docs/tables.md");
 }
 
 void add_zone_option(CLI::App& command, NotationArguments& arguments) {
   add_typed(command, "--zone", arguments.zone, "ZONE",
-            "time zone of such a table that states none: Europe/Berlin, +01:00 or UTC");
+            "time zone of a table that does not state its own: Europe/Berlin, +01:00 or UTC");
 }
 
 tables::Notation notation_of(const NotationArguments& arguments) {

@@ -35,18 +35,22 @@ void add_limits(CLI::App& command, plan::Request& request) {
   CLI::Option* samples = add_typed(command, "--samples", request.samples, "N",
                                    "samples to train on, such as 50M; default: from the experiment")
                              ->transform(with_count_suffixes("--samples"));
-  CLI::Option* steps = add_typed(command, "--steps", request.steps, "N",
-                                 "or the samples of so many steps on the fewest nodes")
-                           ->transform(with_count_suffixes("--steps"))
-                           ->excludes(samples);
-  CLI::Option* loss = add_typed(command, "--target-loss", request.target_loss, "LOSS",
-                                "or train until this validation loss; pilot runs need scores")
-                          ->excludes(steps);
-  CLI::Option* error = add_typed(command, "--target-error", request.target_error, "ERROR",
-                                 "or until this validation error, for the trainer in percent")
-                           ->excludes(steps, loss);
+  CLI::Option* steps =
+      add_typed(
+          command, "--steps", request.steps, "N",
+          "instead of --samples: train on as many samples as N steps take on the fewest nodes")
+          ->transform(with_count_suffixes("--steps"))
+          ->excludes(samples);
+  CLI::Option* loss =
+      add_typed(command, "--target-loss", request.target_loss, "LOSS",
+                "instead of --samples: train until this validation loss; pilot runs need scores")
+          ->excludes(steps);
+  CLI::Option* error =
+      add_typed(command, "--target-error", request.target_error, "ERROR",
+                "train until this validation error; in percent for Parajoule's trainer")
+          ->excludes(steps, loss);
   add_typed(command, "--target-score", request.target_score, "BOUND",
-            "or until any score meets a bound, such as 'accuracy>=0.9'")
+            "train until a score meets a bound, such as 'accuracy>=0.9'")
       ->excludes(steps, loss, error);
   add_typed(command, "--network", request.network, "GB/S",
             "speed of a node's network, if no pilot run had several nodes");
@@ -84,10 +88,10 @@ void take_experiment_from_lists(PlanOptions& options) {
 
 void add_table_options(CLI::App& command, hardware::TariffOptions& options) {
   add_typed(command, "--price-columns", options.price_columns, "NAMES",
-            "--columns for the prices alone")
+            "like --columns, but only for the prices")
       ->needs("--price");
   add_typed(command, "--carbon-columns", options.carbon_columns, "NAMES",
-            "--columns for the emissions alone")
+            "like --columns, but only for the emissions")
       ->needs("--carbon");
 }
 
@@ -114,7 +118,8 @@ void add_options(CLI::App& command, PlanOptions& options) {
             "repeat each pilot run N times, for a machine whose speed varies")
       ->check(terminal::within(1, most_repeats));
   add_typed(command, "--method", options.methods, "NAME", "plan for this method; repeatable");
-  command.add_flag("--here", options.here, "make pilot runs on this machine, in spite of [slurm]");
+  command.add_flag("--here", options.here,
+                   "make pilot runs on this machine, even if the study has a table [slurm]");
   command.add_flag("--json", options.json, "print all runs as JSON");
   add_typed(command, "--figure", options.figure, "FILE", "draw energy against time, as SVG")
       ->check(terminal::wrong_name);
@@ -122,8 +127,9 @@ void add_options(CLI::App& command, PlanOptions& options) {
   add_typed(command, "--write", options.write, "RUN",
             "write this run of the table as an experiment, or its prediction for `measure`")
       ->check(terminal::within(1, most_rows));
-  add_typed(command, "--layouts", options.layouts, "PATH",
-            "rank these records of `simulate`; the pilot runs give only their steps")
+  add_typed(
+      command, "--layouts", options.layouts, "PATH",
+      "rank these records of `simulate`; the pilot runs then give only the number of steps needed")
       ->excludes("experiment", "--nodes", "--batches", "--caps", "--network", "--method",
                  "--run-pilots", "--write");
 }

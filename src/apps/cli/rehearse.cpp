@@ -146,7 +146,8 @@ void add_best_options(CLI::App& command, BestArguments& arguments) {
   command.add_flag("--json", arguments.json, "with --best or --model: print JSON");
   command
       .add_option("--efficiency", arguments.question.efficiency,
-                  "with --best or --why: count the devices that stay above it (default: 0.8)")
+                  "with --best or --why: say up to how many devices the efficiency stays above "
+                  "this (default: 0.8)")
       ->type_name("FRACTION");
 }
 
@@ -452,8 +453,9 @@ void add_times(CLI::App& command, simulate::Request& request) {
           "time that a rank's loader takes for one batch (default: by the machine's file, or none)")
       ->type_name("SECONDS");
   command
-      .add_option("--prefetch", request.prefetch,
-                  "batches that a loader is ahead; 0: it loads within the step (default: 2)")
+      .add_option(
+          "--prefetch", request.prefetch,
+          "batches that a loader prepares in advance; 0: it loads within the step (default: 2)")
       ->type_name("N")
       ->check(terminal::within(0, 64));
 }

@@ -249,9 +249,10 @@ void add_report(CLI::App& app, Chosen& chosen) {
   const auto arguments = std::make_shared<ReportArguments>();
   CLI::App* command =
       app.add_subcommand("report", "make one page of tables and figures from recorded runs");
-  add_typed(*command, "inputs", arguments->inputs, "PATH...",
-            "records, folders of records, studies, CSV of runs (docs/report.md); or a run's id, a "
-            "name (alone its last run, else with its repeats), or last")
+  add_typed(
+      *command, "inputs", arguments->inputs, "PATH...",
+      "records, folders of records, studies, CSV of runs (docs/report.md); or a run's id, a name, "
+      "or last. A single name means its last run; with other inputs, a name includes its repeats")
       ->required();
   add_typed(*command, "--records", arguments->records, "DIR",
             "folder of the records (default: PARAJOULE_RECORDS, else records)");

@@ -182,7 +182,7 @@ void add_list_options(CLI::App& listing, ListOptions& options) {
   add_typed(listing, "--since", options.since, "TIME",
             "only runs that began then or later, in UTC: 2026-01-05, monday, 7d");
   add_typed(listing, "--until", options.until, "TIME",
-            "only runs that began until then; a day or month is included");
+            "only runs that began by then; a day or month counts up to its end");
   const auto add_filter = [&](const char* option, auto& texts, const char* help) {
     add_typed(listing, option, texts, "NAME", help)
         ->expected(1)
@@ -190,15 +190,17 @@ void add_list_options(CLI::App& listing, ListOptions& options) {
         ->take_all();
   };
   add_filter("--name", options.names, "only runs of exactly this name; may be repeated");
-  add_filter("--user", options.users, "the same for their user");
+  add_filter("--user", options.users, "only runs of this user; may be repeated");
   add_filter("--project", options.projects,
-             "the same for their Slurm account, or else the name of their working folder");
+             "only runs of this Slurm account, or without one, of a working folder of this name; "
+             "may be repeated");
   listing.add_flag("--total", options.total, "add up energy, cost, CO2 and the largest waste");
   add_typed(listing, "--by", options.by, "KEY",
             "a total for each name, user, project, day, week or month");
   add_typed(listing, "--price", options.rates.price, "X", "price of a kWh, for runs that have none")
       ->check(terminal::within(0, 1e9));
-  add_typed(listing, "--carbon", options.rates.carbon, "G", "the same for grams of CO2 per kWh")
+  add_typed(listing, "--carbon", options.rates.carbon, "G",
+            "grams of CO2 per kWh, for runs that have no such factor")
       ->check(terminal::within(0, 1e9));
   listing.add_flag("--json", options.json, "print JSON, for programs: docs/totals.md");
   listing.add_flag("--csv", options.csv, "print CSV")->excludes("--json");
@@ -302,7 +304,8 @@ void add_runs(CLI::App& app, Chosen& chosen) {
   add_typed(*recomputing, "run", arguments->run, "RUN", which);
 
   add_join_options(
-      *add("join", "add to a record what a wall meter or Slurm counted meanwhile", join_later),
+      *add("join", "add to a record the energy that a wall meter or Slurm counted during the run",
+           join_later),
       *arguments, which);
 
   add_runs_compare(*runs, chosen);

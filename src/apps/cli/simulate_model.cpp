@@ -154,7 +154,7 @@ void add_model_options(CLI::App& command, ModelArguments& arguments) {
             "tokens of the whole run, such as 300B or 1T");
   add_typed(command, "--lora", arguments.lora, "RANK", "train only LoRA adapters of this rank");
   add_typed(command, "--measured", request.measured, "SECONDS",
-            "scale by a step that you measured, or by a record");
+            "scale the prediction to a step time that you measured, or to a record");
   add_typed(command, "--measured-with", request.measured_with, "KEY=VALUE,...",
             "the keys in which the measured run differed from --set")
       ->allow_extra_args(false);

@@ -125,7 +125,7 @@ void add_sweep(CLI::App& app, Chosen& chosen) {
   add_typed(*command, "--join", arguments->join, "HOST[:PORT]",
             "be one of the other hosts of the study that runs on HOST");
   add_typed(*command, "--as", arguments->as, "HOST",
-            "this machine in the list of hosts; default: by its address or name");
+            "this machine's entry in the list of hosts; default: found by its address or name");
   command->footer(
       "Finished runs are never repeated: after an interrupt or a crash start the same command "
       "again to continue. If the study has changed, it runs only what is new.");

@@ -257,7 +257,7 @@ void add_train(CLI::App& app, Chosen& chosen) {
             "train in one process, and simulate time and energy for this machine, such as a100-hdr")
       ->check(terminal::wrong_name);
   add_typed(*command, "--profile", arguments->profile, "FILE",
-            "with --machine: the model stands in for this larger one, such as resnet50")
+            "with --machine: simulate the costs of this larger model, such as resnet50")
       ->check(terminal::wrong_name);
   command->add_flag_callback(
       "--check-collectives", [arguments] { arguments->set.push_back("check_collectives=true"); },

@@ -204,8 +204,8 @@ std::vector<Option> with_warmup(std::vector<Option> options) {
   options.push_back({.name = "warmup_from",
                      .kind = Kind::word,
                      .fallback = "auto",
-                     .help = "where warm-up begins; auto: at learning_rate if the full rate is "
-                             "higher, else at zero",
+                     .help = "the rate at which warm-up begins; auto: learning_rate if the full "
+                             "(scaled) rate is higher, else zero",
                      .choices = {"auto", "zero", "learning_rate"}});
   return options;
 }
@@ -246,27 +246,30 @@ NamedSchedule cosine_row() {
 }
 
 NamedSchedule plateau_row() {
-  return {"plateau", "lower the learning rate when the loss has stopped falling", "",
-          with_warmup({{.name = "factor",
-                        .kind = Kind::number,
-                        .fallback = "0.5",
-                        .help = "factor for the learning rate",
-                        .least = 0,
-                        .most = 1},
-                       {.name = "patience",
-                        .kind = Kind::whole,
-                        .fallback = "5",
-                        .help = "number of epochs without a better loss that are tolerated",
-                        .least = 0},
-                       {.name = "threshold",
-                        .kind = Kind::number,
-                        .fallback = "1e-4",
-                        .help = "fraction by which a loss must fall to count as better",
-                        .least = 0,
-                        .most = 1}}),
-          [](const Settings& settings, std::int64_t) -> std::unique_ptr<Schedule> {
-            return std::make_unique<Plateau>(settings);
-          }};
+  return {
+      "plateau", "lower the learning rate when the loss has stopped falling", "",
+      with_warmup(
+          {{.name = "factor",
+            .kind = Kind::number,
+            .fallback = "0.5",
+            .help = "factor for the learning rate",
+            .least = 0,
+            .most = 1},
+           {.name = "patience",
+            .kind = Kind::whole,
+            .fallback = "5",
+            .help =
+                "number of epochs that may pass without a better loss before the rate is lowered",
+            .least = 0},
+           {.name = "threshold",
+            .kind = Kind::number,
+            .fallback = "1e-4",
+            .help = "fraction by which a loss must fall to count as better",
+            .least = 0,
+            .most = 1}}),
+      [](const Settings& settings, std::int64_t) -> std::unique_ptr<Schedule> {
+        return std::make_unique<Plateau>(settings);
+      }};
 }
 
 NamedSchedule cyclical_row() {
@@ -306,8 +309,8 @@ NamedSchedule growing_batch_row() {
                        {.name = "largest_factor",
                         .kind = Kind::whole,
                         .fallback = "125",
-                        .help = "largest batch size divided by the first one; once it is reached, "
-                                "the learning rate is lowered instead",
+                        .help = "the batch grows to at most this many times its first size; after "
+                                "that, the learning rate is lowered instead",
                         .least = 1}}),
           [](const Settings& settings, std::int64_t) -> std::unique_ptr<Schedule> {
             return std::make_unique<GrowingBatch>(settings);

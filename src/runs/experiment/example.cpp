@@ -191,7 +191,7 @@ std::string options_text(const Alternative& entry, std::span<const Alternative> 
     else
       shared[first->name].push_back(set);
   }
-  std::string text = own.empty() ? "" : "\nOptions:\n\n" + own;
+  std::string text = own.empty() ? "" : "\n" + own;
   for (const auto& [name, defaults] : shared)
     text += fmt::format("\nAs for `{}`: {}\n", name, fmt::join(defaults, ", "));
   return text;
@@ -218,25 +218,13 @@ std::string choice_section(const ChoiceKey& choice) {
   return text;
 }
 
-bool is_word(const Vocabulary& vocabulary, const Preset& preset) {
-  const std::vector<base::Option> top = vocabulary.top();
-  const std::span<const base::Option> options = preset.table.empty()
-                                                    ? std::span<const base::Option>(top)
-                                                    : vocabulary.alternative(preset.table)->options;
-  const auto option = std::ranges::find(options, preset.key, &base::Option::name);
-  return option != options.end() && option->kind == base::Option::Kind::word;
-}
-
-std::string recipe_section(const Vocabulary& vocabulary, const Recipe& recipe) {
-  std::string text = fmt::format("\n### `{}`\n\n{}\n\n{}\n\n```toml\n", recipe.name, recipe.summary,
-                                 recipe.source);
-  std::string_view table;
-  for (const Preset& preset : recipe.presets) {
-    if (preset.table != table) text += fmt::format("\n[{}]\n", table = preset.table);
-    const std::string_view quote = is_word(vocabulary, preset) ? "\"" : "";
-    text += fmt::format("{} = {}{}{}\n", preset.key, quote, preset.value, quote);
-  }
-  return text + "```\n";
+std::string recipe_section(const Recipe& recipe) {
+  std::vector<std::string> settings;
+  for (const Preset& preset : recipe.presets)
+    settings.push_back(fmt::format("`{}{}{}={}`", preset.table, preset.table.empty() ? "" : ".",
+                                   preset.key, preset.value));
+  return fmt::format("\n### `{}`\n\n{}\n\n{}\n\nIt sets {}.\n", recipe.name, recipe.summary,
+                     recipe.source, fmt::join(settings, ", "));
 }
 
 }  // namespace
@@ -281,15 +269,18 @@ std::string page(const Vocabulary& vocabulary) {
 
 Written by `parajoule train --keys`; do not edit by hand.
 
-`model`, `data`, `method`, `optimizer` and `schedule` choose by name; options are in that name's
-table, such as `[resnet50]`. Tables that are not chosen are only checked.
-[Simulations](simulated-training.md#keys) have further tables.
+The keys `model`, `data`, `method`, `optimizer` and `schedule` each take a name. Its options go into
+the table of that name, such as `[resnet50]`. The tables of names that you did not choose are
+checked for errors, but have no effect. [Simulations](simulated-training.md#keys) have further
+tables.
 
 `--set key=value` and `--set table.key=value` override the file, and need no quotes around strings.
-A bare key is top-level, or else the method's option. Records keep each value with its origin.
+A key without a table means a top-level key or, if there is none, an option of the method. The
+record keeps each value and where it came from.
 
-A value has its default's type. Numbers may have fractions unless marked "integer". "As for" lists
-options that the named section explains.
+A value must have the same type as its default. Numbers may have fractions unless marked "integer".
+A line that begins with "As for" lists further options with their defaults; the section that it names
+explains them.
 )";
   text += key_sections();
   for (const ChoiceKey& choice : vocabulary.choices) text += choice_section(choice);
@@ -298,7 +289,7 @@ options that the named section explains.
       "--example` sets all keys:\ndelete those that the recipe should set.\n`parajoule train FILE "
       "--settings` prints every value and where it "
       "comes from.\n";
-  for (const Recipe& recipe : vocabulary.recipes) text += recipe_section(vocabulary, recipe);
+  for (const Recipe& recipe : vocabulary.recipes) text += recipe_section(recipe);
   return text;
 }
 

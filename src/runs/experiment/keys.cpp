@@ -105,8 +105,8 @@ std::vector<Key> training() {
           key("name", &E::name, "experiment", "name of the run, its record and its folder")
               .is(none, result | label),
           word("recipe", "none",
-               "published settings (docs/experiment.md) for the keys that neither this file nor "
-               "the command line sets")
+               "a set of published settings (docs/experiment.md); it fills in the keys that you do "
+               "not set")
               .is(simulated, describes_file),
           key("seed", &E::seed, "0", "seed of initial weights, sample order and augmentation")
               .range(0, std::numeric_limits<double>::infinity())
@@ -116,13 +116,14 @@ std::vector<Key> training() {
               .range(1 / most_counted, 1)
               .is(simulated, result | length | column),
           key("start_from", &E::start_from, "",
-              "initial weights: a checkpoint, a run's folder or an experiment's name (best weights "
-              "are preferred); a safetensors file, a model's folder, or its name in the cache of "
-              "Hugging Face; empty: random weights")
+              "initial weights, from an earlier run or a pretrained model. For a run, give a "
+              "checkpoint, its folder or its experiment's name; its best weights are preferred. "
+              "For a model, give a safetensors file, its folder, or its name in Hugging Face's "
+              "cache; empty: random weights")
               .is(none, result),
           key("freeze", &E::freeze, "[]",
-              "parameters or modules that are not trained, as shell patterns; a leading ! takes "
-              "some out again (docs/fine-tuning.md)")
+              "parameters or modules that are not trained, as shell patterns; a pattern that "
+              "begins with ! unfreezes its matches (docs/fine-tuning.md)")
               .is(simulated, result | step),
           key("keep_best", &E::keep_best, "false",
               "keep the epoch with the lowest validation loss as best.ckpt")
@@ -131,8 +132,8 @@ std::vector<Key> training() {
               .range(1, most_counted)
               .is(simulated, result | length | column),
           key("steps", &E::steps, "",
-              "stop after this many steps, even within an epoch; with `speeds` the fastest rank "
-              "counts; left out: all epochs")
+              "stop after this many steps, even within an epoch; with `speeds`, the fastest rank's "
+              "steps count; left out: all epochs")
               .range(1)
               .is(simulated, result | length)};
 }
@@ -143,13 +144,13 @@ std::vector<Key> ranks() {
           .range(1, 1e6)
           .is(simulated, column),
       key("group_size", &E::group_size, "1",
-          "so many consecutive ranks train synchronously, and count as one rank of a method with "
-          "local steps (docs/methods.md); must divide ranks")
+          "number of consecutive ranks in a group. A group trains synchronously, and a method with "
+          "local steps treats it as one rank (docs/methods.md); must divide ranks")
           .range(1, 1e6)
           .is(simulated, step),
       key("elastic", &E::elastic, "false",
-          "go on if a rank other than rank 0 dies, and let new ranks join with `parajoule train "
-          "--join`; global_batch_size stays the same; only some methods allow it")
+          "keep training if a rank other than rank 0 dies, and let new ranks join with `parajoule "
+          "train --join`. global_batch_size stays the same. Only some methods allow this")
           .is(simulated),
       word("load_balancing", "auto",
            "dynamic: the ranks of an asynchronous method draw batches from a common budget, so "
@@ -157,7 +158,8 @@ std::vector<Key> ranks() {
            {"auto", "fixed", "dynamic"})
           .is(simulated, result | method),
       key("transport", &E::transport, "auto",
-          "what connects the nodes; the secret guards only tls; auto: MPI if it started the ranks, "
+          "how the nodes communicate; only tls is protected by the run's secret; auto: MPI if it "
+          "started the ranks, "
           "else tls",
           {"auto", "tls", "ucx"})
           .is(not_simulated),
@@ -195,8 +197,8 @@ std::vector<Key> learning_rate() {
       default_learning_rates();
   return {key("learning_rate", &E::learning_rate, "", help).range(0).is(none, result),
           key("reference_batch_size", &E::reference_batch_size, "",
-              "global batch size that learning_rate is meant for; for others it is scaled in "
-              "proportion (linear scaling rule); left out: no scaling")
+              "global batch size that learning_rate is meant for; with another size, the rate is "
+              "scaled in proportion (linear scaling rule); left out: no scaling")
               .range(1, most_counted)
               .is(none, result),
           key("scale_momentum", &E::scale_momentum, "false",
@@ -212,8 +214,8 @@ std::vector<Key> learning_rate() {
 
 std::vector<Key> evaluation() {
   return {key("evaluation_batch_size", &E::evaluation_batch_size, "500",
-              "batch size in evaluation (default of gpt2: 1024 / context); the error is "
-              "independent of the ranks")
+              "batch size in evaluation (default of gpt2: 1024 / context); the result does not "
+              "depend on the number of ranks")
               .range(1, most_counted)
               .is(simulated, result),
           key("evaluate_training_set", &E::evaluate_training_set, "false",
@@ -247,7 +249,7 @@ std::vector<Key> numbers() {
               {"mean", "first"})
               .is(none, result),
           key("settling_steps", &E::settling_steps, "0",
-              "first steps that the results' second column leaves out")
+              "number of first steps to set apart; the summary also gives its figures without them")
               .range(0)
               .is(none)};
 }
@@ -260,7 +262,7 @@ std::vector<Key> trouble() {
       key("on_no_gradient", &E::on_no_gradient, "abort",
           "what to do if a parameter gets no gradient", {"abort", "zero"})
           .is(none),
-      word("on_nan", "abort", "if the loss is not a number: end the run", {"abort"}).is(none),
+      word("on_nan", "abort", "what to do if the loss is not a number", {"abort"}).is(none),
       key("checkpoint_every_steps", &E::checkpoint_every_steps, "0",
           "steps between additional checkpoints; 0: only by time")
           .range(0)
@@ -271,7 +273,8 @@ std::vector<Key> trouble() {
           .is(not_simulated),
       key("checkpoints", &E::checkpoints, "checkpoints", "parent of each run's checkpoint folder")
           .is(none, label),
-      key("stall_seconds", &E::stall, "60", "a rank that waits this long names the missing ranks")
+      key("stall_seconds", &E::stall, "60",
+          "after waiting this long, a rank reports which ranks it waits for")
           .range(0.1)
           .is(none),
       key("timeout_seconds", &E::timeout, "600", "a rank that waits this long ends the run")
@@ -312,19 +315,20 @@ std::vector<Key> machine() {
 }
 
 std::vector<Key> energy() {
-  return {key("meter_profile", &E::meter_profile, "plain",
-              "how readings become energy; study: as in Huber et al.", {"plain", "study"})
-              .is(none),
-          key("sampling_hertz", &E::sampling_hertz, "10", "readings per second of each meter")
-              .range(0.01, 1000)
-              .is(none),
-          word("prediction", "",
-               "time and energy that `parajoule plan --write` predicted, recorded for `parajoule "
-               "validate`")
-              .is(none, label),
-          key("records", &E::records, "records",
-              "folder for records; default: PARAJOULE_RECORDS, if set")
-              .is(none, per_rank | label)};
+  return {
+      key("meter_profile", &E::meter_profile, "plain",
+          "how energy is computed from the readings; study: as in Huber et al.", {"plain", "study"})
+          .is(none),
+      key("sampling_hertz", &E::sampling_hertz, "10", "readings per second of each meter")
+          .range(0.01, 1000)
+          .is(none),
+      word("prediction", "",
+           "time and energy that `parajoule plan --write` predicted; the record keeps them for "
+           "`parajoule validate`")
+          .is(none, label),
+      key("records", &E::records, "records",
+          "folder for records; default: PARAJOULE_RECORDS, if set")
+          .is(none, per_rank | label)};
 }
 
 std::span<const Key> all_choices() {

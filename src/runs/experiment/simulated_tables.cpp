@@ -38,7 +38,7 @@ std::vector<base::Option> simulation_options() {
       {"prefetch",
        whole,
        "2",
-       "batches that a loader is ahead; 0: it loads within the step",
+       "batches that a loader prepares in advance; 0: it loads within the step",
        {},
        0,
        64},

@@ -214,9 +214,8 @@ Kind images() {
                         {.name = "ground_truth",
                          .kind = Of::word,
                          .fallback = "",
-                         .help = "file in this folder with the classes of validation images that "
-                                 "are not in a folder for "
-                                 "each class"}},
+                         .help = "file in this folder that gives each validation image's class, if "
+                                 "the images are not sorted into class folders"}},
             .open = open_images};
   for (const base::Option& option : preprocessing_options()) kind.options.push_back(option);
   return kind;

@@ -107,7 +107,7 @@ std::vector<base::Option> text_options(std::string_view ending) {
       {"path", word, "", "file, folder or pattern; files are joined in the order of their paths"},
       {"validation", word, "",
        "file, folder or pattern to validate on; without it, the last tenth"},
-      {"ending", word, ending, "of a folder, only the files whose names end with this"}};
+      {"ending", word, ending, "in a folder, read only the files whose names have this ending"}};
 }
 
 }  // namespace
@@ -115,7 +115,8 @@ std::vector<base::Option> text_options(std::string_view ending) {
 Kind text() {
   std::vector<base::Option> options = text_options("");
   options.push_back({"field", base::Option::Kind::word, "text",
-                     "the field of JSON Lines that has the text; if empty, they are plain text"});
+                     "the field that has the text in JSON Lines files; if empty, the files are "
+                     "read as plain text"});
   return {.name = "text",
           .summary = "text files for a language model; each byte is a token",
           .options = std::move(options),

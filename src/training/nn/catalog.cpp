@@ -64,7 +64,7 @@ std::vector<Option> cifar_options() {
   options.push_back({"shortcut",
                      Kind::word,
                      "identity",
-                     "shortcut where a block changes the shape: option A or B of the paper",
+                     "kind of shortcut in blocks that change the shape: option A or B of the paper",
                      {"identity", "projection"}});
   return options;
 }
@@ -192,8 +192,8 @@ std::vector<Option> fourcastnet_options() {
       {"modes",
        Kind::word,
        "published",
-       "which frequencies the filter keeps: as in the published code, which limits the zonal ones "
-       "by the grid's height, or the lowest of each axis",
+       "which frequencies the filter keeps. published: as in the published code, where the grid's "
+       "height limits the zonal frequencies; lowest: the lowest of each axis",
        {"published", "lowest"}},
       {"final_norm",
        Kind::word,

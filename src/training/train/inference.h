@@ -71,7 +71,7 @@ std::vector<Classified> classify(Inference inference,
 struct Sampling {
   std::string prompt;  ///< text; for a model of `tokens`, their numbers with blanks or commas
   std::int64_t tokens = 0;
-  double temperature = 1;  ///< divides the logits; 0 takes the most probable token
+  double temperature = 1;  ///< the logits are divided by this; 0 takes the most probable token
   std::uint64_t seed = 0;
 };
 

@@ -25,14 +25,16 @@ def profile(model: torch.nn.Module, batch: Any, path: str | os.PathLike[str] = "
     """Measures the costs of a model's layers for `parajoule simulate`, and leaves it as it was.
 
     Args:
-        model: On the CPU or one CUDA device, where it must fit with its gradients and the batch. On
-            the device `meta`, or with fake tensors, it needs no memory and is counted, not timed.
+        model: The model, on the CPU or one CUDA device. It must fit there with its gradients and the
+            batch. On the device `meta`, or with fake tensors, it needs no memory; its operations
+            are then counted instead of timed.
         batch: One rank's batch: a tensor, or a tuple or mapping of the model's arguments, with the
             samples along the first dimension.
         path: The file to write. It replaces only an earlier profile.
-        loss: A function of the output, or of the output and a target, which is the last item of the
-            tuple `batch`. The default takes the output's `.loss`, or the mean of a tensor.
-        repeats: Each time is the median of this many passes.
+        loss: A function that takes the output, or the output and a target. The target is the last
+            item of the tuple `batch`. The default takes the output's `.loss`, or the mean of a
+            tensor.
+        repeats: The number of passes. Each time in the profile is their median.
     """
     file = pathlib.Path(path)
     if file.is_dir() or not file.parent.is_dir():

@@ -127,19 +127,21 @@ Traits traits(const Settings& settings) {
 }  // namespace
 
 Entry entry() {
-  return {.name = "dpsgd",
-          .summary = "in every step each rank averages its weights with those of its neighbours",
-          .paper = "arXiv:1705.09056",
-          .options =
-              {word("topology", "ring",
-                    "which ranks are neighbours: ring, exponential, shuffled_ring, "
-                    "complete, or a file with the mixing matrix (W)"),
-               whole("period", "1", "steps from one average to the next (tau)", 1),
-               flag("blocking", "false",
-                    "exchange the weights after the update, instead of during the pass before it")},
-          .role = role,
-          .traits = traits,
-          .make = construct<Dpsgd>};
+  return {
+      .name = "dpsgd",
+      .summary = "in every step each rank averages its weights with those of its neighbours",
+      .paper = "arXiv:1705.09056",
+      .options =
+          {word("topology", "ring",
+                "which ranks are neighbours: ring, exponential, shuffled_ring, "
+                "complete, or a file with the mixing matrix (W)"),
+           whole("period", "1", "steps from one average to the next (tau)", 1),
+           flag(
+               "blocking", "false",
+               "exchange the weights after the update, instead of while the gradient is computed")},
+      .role = role,
+      .traits = traits,
+      .make = construct<Dpsgd>};
 }
 
 }  // namespace parajoule::methods::dpsgd

@@ -242,29 +242,28 @@ Traits traits(const Settings& settings) {
 }  // namespace
 
 Entry entry() {
-  return {
-      .name = "prague",
-      .summary = "after every step small groups of ranks average their weights",
-      .paper = "doi:10.1145/3373376.3378499",
-      .options = {word("generator", "dynamic",
-                       "dynamic: random groups that avoid slow ranks; static: a fixed schedule",
-                       {"dynamic", "static"}),
-                  whole("group_size", "3", "ranks in a group", 2),
-                  wholes("groups", "[]",
-                         "your own static schedule: the group of each rank, step after step, "
-                         "such as [0, 0, 1, 1, 0, 1, 0, 1] for four ranks",
-                         0),
-                  whole("slowdown_threshold", "6",
-                        "a rank this many steps behind stays out of quicker ranks' dynamic groups "
-                        "(C_thres); 0: never",
-                        0),
-                  flag("inter_intra", "false",
-                       "alternate between groups across nodes, with one rank of each, and "
-                       "groups within nodes"),
-                  speeds()},
-      .role = role,
-      .traits = traits,
-      .make = make};
+  return {.name = "prague",
+          .summary = "after every step small groups of ranks average their weights",
+          .paper = "doi:10.1145/3373376.3378499",
+          .options = {word("generator", "dynamic",
+                           "dynamic: random groups that avoid slow ranks; static: a fixed schedule",
+                           {"dynamic", "static"}),
+                      whole("group_size", "3", "ranks in a group", 2),
+                      wholes("groups", "[]",
+                             "your own static schedule: the group of each rank, step after step, "
+                             "such as [0, 0, 1, 1, 0, 1, 0, 1] for four ranks",
+                             0),
+                      whole("slowdown_threshold", "6",
+                            "a rank that is this many steps behind is left out of the dynamic "
+                            "groups of faster ranks (C_thres); 0: never",
+                            0),
+                      flag("inter_intra", "false",
+                           "alternate between groups across nodes, with one rank of each, and "
+                           "groups within nodes"),
+                      speeds()},
+          .role = role,
+          .traits = traits,
+          .make = make};
 }
 
 }  // namespace parajoule::methods::prague

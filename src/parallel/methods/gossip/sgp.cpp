@@ -172,8 +172,9 @@ Entry entry() {
           .options = {word("topology", "exponential",
                            "who sends to whom: exponential (one peer in each step), or a file with "
                            "a column-stochastic matrix (P)"),
-                      whole("late", "0", "steps after which a rank adds what it was sent (tau)", 0,
-                            usual_drift)},
+                      whole("late", "0",
+                            "delay in steps before a rank adds the weights that it received (tau)",
+                            0, usual_drift)},
           .role = role,
           .traits = traits,
           .make = construct<Sgp>};

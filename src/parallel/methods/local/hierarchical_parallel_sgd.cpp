@@ -175,18 +175,19 @@ Traits traits(const Settings& settings) {
 }  // namespace
 
 Entry entry() {
-  return {.name = "hierarchical_parallel_sgd",
-          .summary =
-              "ranks train on replicas; each period's gradients are summed and move the global "
-              "weights one period later",
-          .paper = "arXiv:2009.02701",
-          .options = {whole("period", "4", "steps in a period (H)", 1),
-                      flag("adaptive", "false",
-                           "make each period as long as the last sum took on the slowest rank")},
-          .role = role,
-          .traits = traits,
-          .make = construct<HierarchicalParallelSgd>,
-          .check_optimizer = check_optimizer};
+  return {
+      .name = "hierarchical_parallel_sgd",
+      .summary =
+          "ranks train on replicas; each period's gradients are summed and move the global "
+          "weights one period later",
+      .paper = "arXiv:2009.02701",
+      .options = {whole("period", "4", "steps in a period (H)", 1),
+                  flag("adaptive", "false",
+                       "make each period as long as the last all-reduce took on the slowest rank")},
+      .role = role,
+      .traits = traits,
+      .make = construct<HierarchicalParallelSgd>,
+      .check_optimizer = check_optimizer};
 }
 
 }  // namespace parajoule::methods::hierarchical_parallel_sgd

@@ -190,8 +190,8 @@ Entry entry() {
                   whole("from_epoch", "0",
                         "first epoch with local steps, counted from 0; replaces first_decay", 0),
                   flag("first_decay", "true",
-                       "begin local steps at the learning rate's first decay; with a gradual "
-                       "schedule, at half its peak")},
+                       "begin local steps when the learning rate first decays; with a gradual "
+                       "schedule, when it has fallen to half its peak")},
       .role = role,
       .traits = traits,
       .make = construct<PostLocalSgd>,

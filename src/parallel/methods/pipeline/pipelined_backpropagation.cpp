@@ -208,13 +208,14 @@ void check_optimizer(const Settings& settings, std::optional<double> momentum) {
 
 Entry entry() {
   base::Option cuts = wholes(
-      "cuts", "[]", "the first block of each later stage, or \"all\"; none: a stage per rank", 0);
+      "cuts", "[]",
+      "the first block of each stage except the first, or \"all\"; []: one stage per rank", 0);
   cuts.choices = {"all"};
   return {.name = "pipelined_backpropagation",
           .summary = "a pipeline that stays full: each stage updates with delayed gradients",
           .paper = "arXiv:2003.11666",
           .options = {cuts,
-                      word("compensation", "both", "for the delay",
+                      word("compensation", "both", "how the delay of gradients is compensated",
                            {"none", "spike", "prediction", "both"}),
                       word("prediction", "velocity", "what the weights are predicted from",
                            {"velocity", "weights"})},

@@ -64,12 +64,14 @@ Role ParameterServer::role(int rank, int ranks, std::int64_t servers, const Spee
 }
 
 base::Option servers() {
-  return whole("servers", "1", "ranks that only serve, each with a part of the weights", 1);
+  return whole(
+      "servers", "1",
+      "number of parameter servers, which each hold a part of the weights and do not train", 1);
 }
 
 base::Option whole_tensors() {
   return flag("whole_tensors", "false",
-              "keep each tensor on one server, although the servers' shares then differ");
+              "keep each tensor on one server, even if the servers then get unequal shares");
 }
 
 Role role_with_servers(int rank, int ranks, const comm::Nodes&, const Settings& settings) {

@@ -28,24 +28,24 @@ std::vector<Overlap> made_overlaps() {
        .summary = "gradients are merged, by size or by measured times, and summed during the "
                   "backward pass",
        .paper = "arXiv:2006.15704, arXiv:1811.11141",
-       .options =
-           {{.name = "merge_by",
-             .kind = Option::Kind::word,
-             .fallback = "bytes",
-             .help = "bytes: merge until bucket_bytes is reached; times: merge where measured "
-                     "backward and all-reduce times show a gain (MG-WFBP)",
-             .choices = {"bytes", "times"}},
-            {.name = "bucket_bytes",
-             .kind = Option::Kind::whole,
-             .fallback = "4194304",
-             .help = "least size of a bucket",
-             .least = 1},
-            {.name = "measured_steps",
-             .kind = Option::Kind::whole,
-             .fallback = "5",
-             .help = "for merge_by = times: number of first steps, without overlap, in which times "
-                     "are measured",
-             .least = 1}}},
+       .options = {{.name = "merge_by",
+                    .kind = Option::Kind::word,
+                    .fallback = "bytes",
+                    .help =
+                        "bytes: merge until bucket_bytes is reached; times: merge where measured "
+                        "backward and all-reduce times show a gain (MG-WFBP)",
+                    .choices = {"bytes", "times"}},
+                   {.name = "bucket_bytes",
+                    .kind = Option::Kind::whole,
+                    .fallback = "4194304",
+                    .help = "least size of a bucket",
+                    .least = 1},
+                   {.name = "measured_steps",
+                    .kind = Option::Kind::whole,
+                    .fallback = "5",
+                    .help = "for merge_by = times: the times are measured in this many first "
+                            "steps, which have no overlap",
+                    .least = 1}}},
       {.name = "lazy",
        .summary =
            "gradients are summed whenever those not yet sent exceed a threshold (GradientFlow)",
@@ -53,8 +53,8 @@ std::vector<Overlap> made_overlaps() {
        .options = {{.name = "threshold_bytes",
                     .kind = Option::Kind::whole,
                     .fallback = "4194304",
-                    .help = "most bytes of finished gradients that wait for a sum (theta); 0: one "
-                            "sum for each parameter",
+                    .help = "finished gradients are summed once they exceed this many bytes "
+                            "(theta); 0: one sum for each parameter",
                     .least = 0}}},
   };
 }

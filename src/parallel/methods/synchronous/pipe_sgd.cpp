@@ -246,8 +246,8 @@ Entry entry() {
                 "for each chunk",
                 {"none", "truncate16", "scale8"}),
            flag("predict_weights", "false",
-                "compute gradients at the weights that `width` - 1 repetitions of the optimizer's "
-                "last step would give")},
+                "compute gradients at predicted weights; the prediction repeats the optimizer's "
+                "last step `width` - 1 times")},
       .role = role,
       .traits = traits,
       .make = construct<PipeSgd>};
