@@ -60,7 +60,8 @@ void require_chain(std::string_view method, nn::Net& net, const data::Dataset& d
     throw base::Error(
         base::Fault::usage,
         fmt::format("method = {}: runs each block of the model once, in a chain, but {}; use zero "
-                    "with stage = 1, or a method that does not split the model",
+                    "with stage = 1 and neither microbatches nor recompute, or a method that does "
+                    "not split the model",
                     method, why));
 }
 
