@@ -207,14 +207,15 @@ TEST(MeasureEnding, ShowsTheMeterOfAWholeNodeBesideTheTotals) {
 }
 
 TEST(MeasureEnding, GivesTheCostOfWholeNodesIfAllHaveAMeter) {
-  energy::SourceAccount outlet = source("outlet", Label::measured, 3.6e6);
+  energy::SourceAccount outlet = source("outlet", Label::measured, 3600);
   outlet.description.device_kind = "outlet";
-  const energy::SourceAccount processor = source("cpu", Label::measured, 1.8e6);
-  const run::Conversions conversions{.pue = 2, .price = 3};
+  const energy::SourceAccount processor = source("cpu", Label::measured, 1800);
+  const run::Conversions conversions{.pue = 2, .price = 3000};
   run::Run run = account_with({outlet, processor});
   const std::string text = ending_of(run, 100, conversions);
-  EXPECT_THAT(text, HasSubstr("cost at 3 per kWh and PUE 2, whole nodes: measured 6.00 ± 0.6"));
-  EXPECT_THAT(text, HasSubstr("with PUE 2, whole nodes: measured 2.00 ± 0.2"));
+  EXPECT_THAT(text, HasSubstr("cost at 3000 per kWh and PUE 2: measured 3.00 ± 0.3"));
+  EXPECT_THAT(text, HasSubstr("per kWh and PUE 2, whole nodes: measured 6.00 ± 0.6"));
+  EXPECT_THAT(text, HasSubstr("with PUE 2, whole nodes: measured 0.00200 ± 0.0002"));
   run.nodes.push_back(account_with({processor}).nodes[0]);
   EXPECT_THAT(ending_of(run, 100, conversions), Not(HasSubstr("whole nodes: ")));
 }
