@@ -196,8 +196,8 @@ int plan_runs(const PlanOptions& options) {
 
 void add_plan(CLI::App& app, Chosen& chosen) {
   const auto options = std::make_shared<PlanOptions>();
-  CLI::App* command = app.add_subcommand(
-      "plan", "choose the nodes and batch size of a large run, from a few small pilot runs");
+  CLI::App* command =
+      app.add_subcommand("plan", "choose a large run's nodes and batch size from small pilot runs");
   add_options(*command, *options);
   const auto notation = std::make_shared<NotationArguments>();
   add_columns_option(*command, *notation);
