@@ -94,7 +94,8 @@ void add_listings(CLI::App& app, Chosen& chosen) {
   const auto add = [&](const char* word, const char* key, std::string_view what) {
     auto* command = app.add_subcommand(word, fmt::format("list {}, or one with its options", what));
     auto name = std::make_shared<std::string>();
-    command->add_option("name", *name, "explain this one")->type_name("NAME");
+    command->add_option("name", *name, "explain this entry of the list, with its options")
+        ->type_name("NAME");
     choose(*command, chosen, [word, key, name] {
       std::cout << listed(word, key, *name);
       return int(launch::done);

@@ -36,7 +36,7 @@ Chosen asking(const std::string& action, const std::shared_ptr<DataArguments>& a
 }
 
 void add_options(CLI::App& command, DataArguments& arguments) {
-  command.add_option("--set", arguments.set, "an option of the data set: folder=DIR")
+  command.add_option("--set", arguments.set, "set an option of the data set, such as folder=DIR")
       ->type_name("KEY=VALUE")
       ->allow_extra_args(false);
 }
@@ -49,7 +49,8 @@ void add_data(CLI::App& app, Chosen& chosen) {
   auto arguments = std::make_shared<DataArguments>();
 
   auto* list = command->add_subcommand("list", "list the data sets, or one with its options");
-  list->add_option("name", arguments->name, "explain this one")->type_name("NAME");
+  list->add_option("name", arguments->name, "explain this entry of the list, with its options")
+      ->type_name("NAME");
   list->callback([=, &chosen] { chosen = asking("list", arguments); });
 
   auto* check = command->add_subcommand("check", "read every sample and list the bad ones");
@@ -61,8 +62,8 @@ void add_data(CLI::App& app, Chosen& chosen) {
 
   auto* prepare = command->add_subcommand(
       "prepare",
-      "convert data for training: pictures into folders of JPEGs for "
-      "`images`, weather files into one series of states for `weather`, text into `tokens`");
+      "convert files for a data set: pictures into folders of JPEGs for `images`, weather files "
+      "into one time series for `weather`, text into tokens for `tokens`");
   prepare->add_option("name", arguments->name, "the data set")->type_name("NAME")->required();
   prepare->add_option("folder", arguments->folder, "new folder to write to")
       ->type_name("DIR")

@@ -156,13 +156,14 @@ void add_doctor(CLI::App& app, Chosen& chosen) {
       app.add_subcommand("doctor", "check this machine's setup, and print how to fix each problem");
   const auto arguments = std::make_shared<DoctorArguments>();
   auto* file = add_typed(*command, "experiment", arguments->experiment, "FILE",
-                         "also check that its ranks and batches fit this machine");
+                         "also check that this experiment's ranks and batches fit this machine");
   add_typed(*command, "--ranks", arguments->ranks, "N", "as in `parajoule train`")->needs(file);
   add_typed(*command, "--set", arguments->set, "KEY=VALUE", "as in `parajoule train`")
       ->allow_extra_args(false)
       ->needs(file);
   add_typed(*command, "--set-limit-with", arguments->saving.set_with, "COMMAND",
-            "try this command as `measure` would, with the GPUs' present limits");
+            "test this command for `measure --set-limit-with`, by setting GPUs to the power limits "
+            "that they already have");
   command->add_flag(
       "--admin", arguments->admin,
       "print the commands with which an administrator opens the energy meters to users");

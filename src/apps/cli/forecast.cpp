@@ -51,7 +51,7 @@ void add_forecast(CLI::App& app, Chosen& chosen) {
             "folder for the page of results (default: forecast)")
       ->check(terminal::wrong_folder);
   add_typed(*command, "--set", arguments->set, "KEY=VALUE",
-            "a setting that was used in training: fourcastnet.width=96")
+            "a setting that was used in training, such as fourcastnet.width=96")
       ->allow_extra_args(false);
   choose(*command, chosen, [arguments]() -> int { forecast(*arguments); });
 }

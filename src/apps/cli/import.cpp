@@ -388,9 +388,10 @@ void add_import(CLI::App& app, Chosen& chosen) {
             "MLPerf; a plain log of power; CSV of runs")
       ->required();
   add_typed(*command, "--records", arguments->records, "DIR",
-            "folder of the records (default: PARAJOULE_RECORDS, else records)");
+            "folder of the records (default: $PARAJOULE_RECORDS, else ./records)");
   add_typed(*command, "--profile", arguments->profile, "TOOL",
-            "take each run's energy as this tool computes it: perun, nvidia-smi, zeus ...");
+            "make reports use the energy as the tool that wrote the file defines it, instead of "
+            "Parajoule's definition; TOOL is perun, nvidia-smi, zeus ...");
   add_typed(
       *command, "--zone", arguments->zone, "ZONE",
       "time zone of files that do not name one, such as Europe/Berlin or +01:00 (default: UTC)");

@@ -59,7 +59,7 @@ std::shared_ptr<InferenceArguments> add_inference(CLI::App& command, Chosen& cho
             "take the weights from this checkpoint, run folder, experiment name or pretrained "
             "model (default: the last run with these settings)");
   add_typed(command, "--set", arguments->set, "KEY=VALUE",
-            "change a setting of the experiment: resnet18.width=16")
+            "change a setting of the experiment, such as resnet18.width=16")
       ->allow_extra_args(false);
   command.add_flag("--json", arguments->json, "print JSON instead of a table");
   command.callback([arguments, name = command.get_name(), &chosen] {
@@ -94,8 +94,8 @@ void add_export(CLI::App& app, Chosen& chosen) {
       ->required()
       ->check([](const std::string& name) { return name.empty() ? "must not be empty" : ""; });
   add_typed(*command, "--format", arguments->format, "NAME",
-            "transformers, timm, or pytorch for the tensors alone (default: that of start_from, "
-            "else of a library that has the model)")
+            "transformers, timm or pytorch; pytorch writes only the tensors (default: the format "
+            "of the pretrained model in `start_from`, else that of a library that has the model)")
       ->transform(
           CLI::IsMember({"transformers", "timm", "pytorch"}, CLI::ignore_case).description(""));
   command->get_option("--json")->description("print JSON instead of text");
@@ -105,11 +105,11 @@ void add_generate(CLI::App& app, Chosen& chosen) {
   auto* command = app.add_subcommand("generate", "continue a text with a trained language model");
   const auto arguments = add_inference(*command, chosen);
   add_typed(*command, "--prompt", arguments->prompt, "TEXT",
-            "the text to continue (default: a line end); without a tokenizer, token numbers");
-  add_typed(
-      *command, "--tokenizer", arguments->tokenizer, "NAME",
-      "a tokenizer.json, its folder, a model in Hugging Face's cache, or none (default: the one "
-      "beside the tokens, or that of start_from)");
+            "the text to continue (default: a newline); without a tokenizer, give token ids");
+  add_typed(*command, "--tokenizer", arguments->tokenizer, "NAME",
+            "a tokenizer.json, its folder, a model in Hugging Face's cache, or `none` (default: "
+            "the tokenizer stored with the training tokens, or that of the pretrained model in "
+            "`start_from`)");
   add_typed(*command, "--tokens", arguments->tokens, "N", "number of new tokens (default: 400)")
       ->check(terminal::within(1, 1'000'000));
   add_typed(*command, "--temperature", arguments->temperature, "T",

@@ -35,8 +35,8 @@ void add_job_length(CLI::App& command, std::optional<run::JobLength>& length) {
   command
       .add_option_function<std::string>(
           "--job-length", [&length](const std::string& text) { length = job_length_in(text); },
-          "give energy, cost and CO2 for a whole job of '2B tokens', '5M samples', '100k steps' or "
-          "36h")
+          "scale energy, cost and CO2 to a whole job of this length, such as '2B tokens', '5M "
+          "samples', '100k steps' or 36h")
       ->type_name("LENGTH");
 }
 

@@ -60,8 +60,9 @@ void add_calibrate(CLI::App& app, Chosen& chosen) {
       ->type_name("N")
       ->check(terminal::within(1, 4096));
   command
-      ->add_option("--network", arguments->network,
-                   "bandwidth and latency between nodes, if they cannot be measured: 25,5e-6")
+      ->add_option(
+          "--network", arguments->network,
+          "bandwidth and latency between nodes, such as 25,5e-6, if they cannot be measured")
       ->type_name("GB/S,SECONDS")
       ->delimiter(',')
       ->expected(2)

@@ -84,12 +84,14 @@ void add_torch_options(CLI::App& app, MeasureArguments& arguments) {
   app.add_flag("--torch", arguments.torch,
                "also report the time and energy of each phase of training in PyTorch programs");
   add_typed(app, "--samples-per-step", arguments.samples_per_step, "N",
-            "samples of all ranks in a step, if --torch cannot count them");
-  add_typed(app, "--tokens-per-step", arguments.tokens_per_step, "N", "the same for tokens");
+            "samples per step, summed over all ranks; give it if --torch cannot count them");
+  add_typed(app, "--tokens-per-step", arguments.tokens_per_step, "N",
+            "like --samples-per-step, for tokens");
   add_typed(app, "--flops-per-token", arguments.flops_per_token, "N",
-            "the model's FLOPs for training on a token, for the utilisation (MFU)");
+            "FLOPs of training the model on one token; used to compute the model FLOPs utilisation "
+            "(MFU)");
   add_typed(app, "--peak-flops", arguments.peak_flops, "N",
-            "the peak FLOP/s of one device, such as 989e12, if it is not known");
+            "the peak FLOP/s of one device, such as 989e12, if Parajoule does not know the device");
   add_typed(app, "--prediction", arguments.prediction, "FILE",
             "keep this prediction of `plan --write` in the record, for `validate`");
 }
@@ -208,15 +210,15 @@ void add_saving_options(CLI::App& app, saver::SavingOptions& options) {
 
 void add_other_meters(CLI::App& app, OtherMeters& meters, WallFiles wall) {
   add_typed(app, "--meters", meters.file, "FILE",
-            "file that lists meters outside this machine (default: PARAJOULE_METERS)");
+            "file that lists meters outside this machine (default: $PARAJOULE_METERS)");
   add_typed(app, "--redfish", meters.redfish, "ADDRESS",
-            "address of this node's management controller, which may meter the node");
+            "address of this node's management controller (BMC), to read the node's power from it");
   add_typed(app, "--credentials", meters.credentials, "FILE",
-            "file with its user and password, of mode 0600");
+            "file with the user and password for --redfish; its permissions must be 0600");
   if (wall == WallFiles::taken)
-    add_typed(
-        app, "--wall", meters.wall, "FILE",
-        "log of a wall meter; when the run ends, the readings of its time are added to the record")
+    add_typed(app, "--wall", meters.wall, "FILE",
+              "log file of a power meter at the wall socket; when the run ends, the readings taken "
+              "during the run are added to the record")
         ->expected(1)
         ->take_all();
 }
@@ -244,21 +246,23 @@ void add_options(CLI::App& app, MeasureArguments& arguments) {
   }
   app.add_flag("--quiet", arguments.quiet, "do not print the summary");
   add_torch_options(app, arguments);
-  add_typed(app, "--name", arguments.name, "NAME", "name of the record (default: the program's)");
+  add_typed(app, "--name", arguments.name, "NAME",
+            "name of the run's record (default: the program's name)");
   add_typed(app, "--records", arguments.records, "DIR",
-            "folder of the records (default: PARAJOULE_RECORDS, else records)");
+            "folder of the records (default: $PARAJOULE_RECORDS, else ./records)");
   add_typed(app, "--continues", arguments.continues, "RUN",
-            "count this as the next attempt of an earlier run: its id, its name, or last");
-  add_typed(
-      app, "--detail-hours", arguments.detail_hours, "HOURS",
-      "keep every reading and phase for this many hours (default: PARAJOULE_DETAIL_HOURS, else 2)");
-  add_typed(
-      app, "--pue", arguments.pue, "RATIO",
-      "also report the energy times this PUE: energy of the building / energy of its machines");
+            "record this run as a restart of an earlier run; give that run's whole id, its name, "
+            "or `last`");
+  add_typed(app, "--detail-hours", arguments.detail_hours, "HOURS",
+            "record every reading and phase for this many hours from the start, and fewer after "
+            "that (default: $PARAJOULE_DETAIL_HOURS, else 2)");
+  add_typed(app, "--pue", arguments.pue, "RATIO",
+            "also report the energy multiplied by this PUE (the building's energy divided by that "
+            "of its machines)");
   add_typed(app, "--carbon", arguments.tariffs.carbon, "G|FILE",
-            "also report CO2, at this many grams per kWh, or by a table of them by the hour");
+            "also report CO2, from this many grams per kWh or from a table of hourly values");
   add_typed(app, "--price", arguments.tariffs.price, "MONEY|FILE",
-            "also report the cost, at this price per kWh, or by a table of prices by the hour");
+            "also report the cost, from this price per kWh or from a table of hourly prices");
   add_columns_option(app, arguments.notation);
   add_table_options(app, arguments.tariffs);
   add_zone_option(app, arguments.notation);

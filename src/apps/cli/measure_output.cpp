@@ -80,7 +80,8 @@ void export_prometheus(const std::string& file, const Measured& measured) {
 
 constexpr Exporter all_exporters[] = {
     {"--output", export_text,
-     "write all details to this file instead of the summary; -: standard output", true},
+     "instead of printing the summary, write all details to this file; `-` means standard output",
+     true},
     {.option = "--json",
      .write = export_json,
      .help = "write the results to this file as JSON",

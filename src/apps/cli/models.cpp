@@ -60,13 +60,14 @@ int ask(const ModelsArguments& arguments) {
 
 void add_timing_options(CLI::App& command, ModelsArguments& arguments) {
   auto* measure = command.add_flag("--measure", arguments.measure,
-                                   "like --profile, with the times of the layers on this machine");
+                                   "like --profile, but also time the layers on this machine");
   const auto add_count = [&](const char* name, std::optional<int>& count, int most,
                              const char* help) {
     return add_typed(command, name, count, "N", help)->check(terminal::within(1, most));
   };
   add_count("--batch-size", arguments.batch_size, 1'000'000,
-            "a rank's batch; --measure times 1, 2, 4, ... and N samples (default: 32)");
+            "batch size of one rank; --measure times batches of 1, 2, 4, ... and N samples "
+            "(default: 32)");
   add_count("--ranks", arguments.ranks, 4096,
             "run N copies side by side, like the ranks of a node (default: 1)")
       ->needs(measure);
@@ -74,7 +75,7 @@ void add_timing_options(CLI::App& command, ModelsArguments& arguments) {
             "compute threads of each rank (default: the cores divided by the ranks)")
       ->needs(measure);
   add_typed(command, "--precision", arguments.precision, "NAME",
-            "as in the experiment (default: float32)")
+            "precision to compute in, like the key `precision` of an experiment (default: float32)")
       ->needs(measure);
 }
 
@@ -84,11 +85,12 @@ void add_models(CLI::App& app, Chosen& chosen) {
   auto* command = app.add_subcommand("models", "list the models with their parameters and FLOPs");
   auto arguments = std::make_shared<ModelsArguments>();
   add_typed(*command, "name", arguments->name, "NAME",
-            "show its options, and the algorithms of its convolutions");
+            "show this model's options, and the algorithms of its convolutions");
   command->add_flag("--profile", arguments->profile,
-                    "print what each layer costs, as a profile for `simulate`: models/NAME.toml");
+                    "print what each layer costs, as a profile for `simulate`, like the built-in "
+                    "models/NAME.toml");
   add_typed(*command, "--set", arguments->set, "KEY=VALUE",
-            "an option of the model, as in the experiment: width=24")
+            "set an option of the model, such as width=24")
       ->allow_extra_args(false);
   add_typed(*command, "--input", arguments->input, "CxHxW",
             "channels, height and width of a sample: 1x28x28");

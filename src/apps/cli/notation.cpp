@@ -28,18 +28,15 @@ Choice chosen(const char* option, const std::string& word,
 
 void add_notation(CLI::App& command, NotationArguments& arguments) {
   add_typed(command, "--dates", arguments.dates, "ORDER",
-            "order of dates such as 05/11/2025, where the file leaves it open: day-first, "
-            "month-first");
+            "how to read ambiguous dates such as 05/11/2025: day-first or month-first");
   add_typed(command, "--decimal", arguments.decimal, "MARK",
-            "decimal mark of numbers such as 1.012, where the file leaves it open: comma, "
-            "point");
+            "the decimal mark, if numbers such as 1.012 are ambiguous: comma or point");
 }
 
 void add_columns_option(CLI::App& command, NotationArguments& arguments) {
   add_typed(command, "--columns", arguments.columns, "NAMES",
-            "names the columns or units that a table leaves unclear, such as "
-            "time=Start,value=Load,unit=kW: "
-            "docs/tables.md");
+            "which columns and units to read, if a table leaves that unclear, such as "
+            "time=Start,value=Load,unit=kW; see docs/tables.md");
 }
 
 void add_zone_option(CLI::App& command, NotationArguments& arguments) {

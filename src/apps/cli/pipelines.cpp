@@ -153,9 +153,11 @@ std::string output_of(const Arguments& given) {
 
 void add_pipelines(CLI::App& app, Chosen& chosen) {
   auto* command =
-      app.add_subcommand("pipelines", "list the orders of pipelines, or draw a schedule");
+      app.add_subcommand("pipelines", "list the schedules of pipeline parallelism, or draw one");
   auto given = std::make_shared<pipelines::Arguments>();
-  command->add_option("order", given->order, "its name, or a CSV file in PyTorch's notation")
+  command
+      ->add_option("order", given->order,
+                   "a schedule's name, such as 1f1b, or a CSV file in PyTorch's notation")
       ->type_name("ORDER");
   const auto count = [&](const char* flag, int& value, const char* help) {
     command->add_option(flag, value, help)->type_name("N")->check(terminal::within(1, 1 << 16));
@@ -172,14 +174,17 @@ void add_pipelines(CLI::App& app, Chosen& chosen) {
         ->check(terminal::within(least, 1e15));
   };
   times("--forward", given->forward, 1e-12, "time of each stage's forward pass (default: 1)");
-  times("--input", given->input, 0, "time for the gradient of its input (default: as forward)");
+  times("--input", given->input, 0,
+        "time that each stage takes for the gradient of its input (default: same as --forward)");
   times("--weights", given->weights, 0,
-        "time for the gradient of its weights (default: as forward)");
-  times("--transfer", given->transfer, 0, "time of a message at each cut (default: 0)");
+        "time that each stage takes for the gradient of its weights (default: same as --forward)");
+  times("--transfer", given->transfer, 0,
+        "time of a message from each stage to the next (default: 0)");
   auto* svg = command->add_flag("--svg", given->svg, "print a picture");
   auto* csv =
       command->add_flag("--csv", given->csv, "print the schedule for PyTorch")->excludes(svg);
-  command->add_flag("--json", given->json, "print the order and its figures")->excludes(svg, csv);
+  command->add_flag("--json", given->json, "print the schedule and its statistics as JSON")
+      ->excludes(svg, csv);
   command->callback([command, given, &chosen] {
     for (const CLI::Option* flag : command->parse_order()) given->typed.insert(flag->get_name());
     chosen = [given] {

@@ -20,7 +20,8 @@ namespace {
 
 void add_limits(CLI::App& command, plan::Request& request) {
   add_typed(command, "--nodes", request.nodes, "N..M",
-            "numbers of nodes: 1..64 by doubling, or 1,3,6")
+            "numbers of nodes to consider: a list such as 1,3,6, or a range such as 1..64, which "
+            "means 1, 2, 4, ... 64")
       ->each([&request](const std::string&) { request.nodes_given = true; });
   add_typed(command, "--deadline", request.deadline, "TIME",
             "longest time that the run may take, such as 12h");
@@ -41,14 +42,14 @@ void add_limits(CLI::App& command, plan::Request& request) {
           "instead of --samples: train on as many samples as N steps take on the fewest nodes")
           ->transform(with_count_suffixes("--steps"))
           ->excludes(samples);
-  CLI::Option* loss =
-      add_typed(command, "--target-loss", request.target_loss, "LOSS",
-                "instead of --samples: train until this validation loss; pilot runs need scores")
-          ->excludes(steps);
-  CLI::Option* error =
-      add_typed(command, "--target-error", request.target_error, "ERROR",
-                "train until this validation error; in percent for Parajoule's trainer")
-          ->excludes(steps, loss);
+  CLI::Option* loss = add_typed(command, "--target-loss", request.target_loss, "LOSS",
+                                "instead of --samples: train until this validation loss is "
+                                "reached; the pilot runs must have reported their validation loss")
+                          ->excludes(steps);
+  CLI::Option* error = add_typed(command, "--target-error", request.target_error, "ERROR",
+                                 "train until this validation error is reached; for Parajoule's "
+                                 "trainer, give it in percent")
+                           ->excludes(steps, loss);
   add_typed(command, "--target-score", request.target_score, "BOUND",
             "train until a score meets a bound, such as 'accuracy>=0.9'")
       ->excludes(steps, loss, error);
@@ -97,16 +98,19 @@ void add_table_options(CLI::App& command, hardware::TariffOptions& options) {
 
 void add_options(CLI::App& command, PlanOptions& options) {
   add_typed(command, "experiment", options.file, "FILE",
-            "experiment file, or a study with [slurm]");
+            "experiment file, or a study file with a [slurm] table");
   add_typed(command, "--pilots", options.pilots, "PATH",
-            "records of small runs, folders of them, or tables: docs/plan.md");
+            "the small pilot runs to predict from: records, folders of records, or tables of runs; "
+            "see docs/plan.md");
   add_limits(command, options.request);
   add_typed(command, "--price", options.tariffs.price, "MONEY|FILE",
-            "price per kWh, or a table of them by the hour: also say when to start");
+            "price per kWh, or a table of hourly prices; with a table, also find the cheapest time "
+            "to start");
   add_typed(command, "--carbon", options.tariffs.carbon, "G|FILE",
             "like --price, for grams of CO2 per kWh");
   add_table_options(command, options.tariffs);
-  add_typed(command, "--start", options.start, "TIME", "when the run could start; default: now");
+  add_typed(command, "--start", options.start, "TIME",
+            "earliest time at which the run could start; default: now");
   command.add_flag("--run-pilots", options.run_pilots, "start the pilot runs first");
   add_typed(command, "--pilot-time", options.pilot_time, "TIME",
             "duration of each pilot run (default: 2min)");
@@ -119,17 +123,18 @@ void add_options(CLI::App& command, PlanOptions& options) {
       ->check(terminal::within(1, most_repeats));
   add_typed(command, "--method", options.methods, "NAME", "plan for this method; repeatable");
   command.add_flag("--here", options.here,
-                   "make pilot runs on this machine, even if the study has a table [slurm]");
+                   "make pilot runs on this machine, even if the study file has a [slurm] table");
   command.add_flag("--json", options.json, "print all runs as JSON");
   add_typed(command, "--figure", options.figure, "FILE", "draw energy against time, as SVG")
       ->check(terminal::wrong_name);
   constexpr int most_rows = 200'000;
   add_typed(command, "--write", options.write, "RUN",
-            "write this run of the table as an experiment, or its prediction for `measure`")
+            "write the run with this number in the printed table as an experiment file; without an "
+            "experiment, write its prediction for `measure --prediction`")
       ->check(terminal::within(1, most_rows));
-  add_typed(
-      command, "--layouts", options.layouts, "PATH",
-      "rank these records of `simulate`; the pilot runs then give only the number of steps needed")
+  add_typed(command, "--layouts", options.layouts, "PATH",
+            "choose among these records of `simulate`, which give the time and energy of a step; "
+            "the pilot runs then give only the number of steps needed")
       ->excludes("experiment", "--nodes", "--batches", "--caps", "--network", "--method",
                  "--run-pilots", "--write");
 }

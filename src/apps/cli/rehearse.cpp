@@ -130,9 +130,11 @@ const best::Row& numbered_row(const best::Ranking& ranking, int number) {
 void add_best_options(CLI::App& command, BestArguments& arguments) {
   std::vector<std::string> names;
   for (const best::Planner& planner : best::all_planners()) names.emplace_back(planner.name);
-  command.add_flag("--best", arguments.best, "rank the ways to train this model on this machine");
+  command.add_flag("--best", arguments.best,
+                   "compare the ways to train this model on this machine, and list the best first");
   command
-      .add_option("--planner", arguments.question.planner, "show only the plan of dapple or spp")
+      .add_option("--planner", arguments.question.planner,
+                  "show only the pipeline that this planner finds: dapple or spp")
       ->type_name("NAME")
       ->check(CLI::IsMember(names).description(""));
   command.add_option("--by", arguments.by, "with --best: rank by time (default) or energy")
@@ -140,14 +142,15 @@ void add_best_options(CLI::App& command, BestArguments& arguments) {
       ->check(CLI::IsMember({"time", "energy"}).description(""));
   command
       .add_option("--write", arguments.write,
-                  "with --best or --model: print row N as an experiment, or for PyTorch")
+                  "with --best or --model: print row N of the table as an experiment file, or as "
+                  "the setup for PyTorch")
       ->type_name("N")
       ->check(terminal::within(1, 16));
   command.add_flag("--json", arguments.json, "with --best or --model: print JSON");
   command
       .add_option("--efficiency", arguments.question.efficiency,
-                  "with --best or --why: say up to how many devices the efficiency stays above "
-                  "this (default: 0.8)")
+                  "with --best or --why: report the largest number of devices at which the scaling "
+                  "efficiency stays above this (default: 0.8)")
       ->type_name("FRACTION");
 }
 
@@ -444,18 +447,18 @@ int rehearse(const RehearseArguments& arguments) {
 void add_times(CLI::App& command, simulate::Request& request) {
   command
       .add_option("--pass-seconds", request.pass_seconds,
-                  "measured time of the forward and backward pass of one batch, instead of the "
-                  "data sheet's")
+                  "measured time of the forward and backward pass of one batch; it replaces the "
+                  "predicted time")
       ->type_name("SECONDS");
   command
-      .add_option(
-          "--load-seconds", request.load_seconds,
-          "time that a rank's loader takes for one batch (default: by the machine's file, or none)")
+      .add_option("--load-seconds", request.load_seconds,
+                  "time that a rank's data loader takes for one batch (default: from the loading "
+                  "rate in the machine's file, else 0)")
       ->type_name("SECONDS");
   command
-      .add_option(
-          "--prefetch", request.prefetch,
-          "batches that a loader prepares in advance; 0: it loads within the step (default: 2)")
+      .add_option("--prefetch", request.prefetch,
+                  "batches that a data loader prepares in advance; with 0, each step loads its own "
+                  "batch (default: 2)")
       ->type_name("N")
       ->check(terminal::within(0, 64));
 }
@@ -463,12 +466,14 @@ void add_times(CLI::App& command, simulate::Request& request) {
 void add_sites(CLI::App& command, RehearseArguments& arguments) {
   command
       .add_option("--nodes-per-site", arguments.nodes_per_site,
-                  "divide the nodes into sites of this size, which --site-link joins")
+                  "divide the nodes into sites (such as data centres) of N nodes each; --site-link "
+                  "describes the link between sites")
       ->type_name("N")
       ->check(terminal::within(1, 1'000'000));
   command
       .add_option("--site-link", arguments.site_link,
-                  "bandwidth of a whole site and latency to the others, such as 1Gbit/s,20ms")
+                  "bandwidth and latency of the link that a site's nodes share to reach other "
+                  "sites, such as 1Gbit/s,20ms")
       ->type_name("RATE,TIME");
 }
 
@@ -480,7 +485,7 @@ void add_outputs(CLI::App& command, RehearseArguments& arguments) {
       ->check(terminal::wrong_name);
   command
       .add_option("--records", arguments.records,
-                  "folder of the record (default: PARAJOULE_RECORDS, else records)")
+                  "folder of the record (default: $PARAJOULE_RECORDS, else ./records)")
       ->type_name("DIR");
   command.add_flag("--details", arguments.details, "print all numbers instead of the summary");
   command.add_flag("--print-machine", arguments.print_machine,
@@ -497,11 +502,11 @@ void add_simulate(CLI::App& app, Chosen& chosen) {
   simulate::Request& request = arguments->request;
   command
       ->add_option("experiment", request.experiment.path,
-                   "experiment file of the run; optional with --profile, none with --model")
+                   "experiment file of the run; optional with --profile; leave it out with --model")
       ->type_name("FILE");
   command
       ->add_option("--machine", request.machine,
-                   "GPUs such as 2xRTX4090, an installed machine such as h100-nvlink, or a file")
+                   "GPUs such as 2xRTX4090, a built-in machine such as h100-nvlink, or a file")
       ->type_name("FILE");
   command
       ->add_option("--ranks", request.experiment.ranks,
@@ -517,21 +522,22 @@ void add_simulate(CLI::App& app, Chosen& chosen) {
       ->type_name("KEY=VALUE")
       ->allow_extra_args(false);
   add_best_options(*command, arguments->best);
-  command->add_flag("--why", arguments->why,
-                    "explain what bounds a step: computing, communication or loading");
+  command->add_flag(
+      "--why", arguments->why,
+      "explain what limits the speed of a step: computing, communication or data loading");
   command->add_flag(
       "--expand", request.expand,
-      "simulate each message of an all-reduce instead of using its formula; for few ranks");
+      "simulate each message of an all-reduce instead of timing it by a formula; for few ranks");
   command
       ->add_option("--profile", request.profile,
-                   "file with the cost of the model's layers (default: by the experiment's model)")
+                   "file with the costs of the model's layers (default: the experiment's model)")
       ->type_name("FILE");
   add_times(*command, request);
   add_sites(*command, *arguments);
   command
       ->add_option("--samples", request.samples,
-                   "size of the training set: for the time of the whole run, and for methods that "
-                   "choose their samples")
+                   "size of the training set; used for the time of the whole run, and by methods "
+                   "that select which samples to train on")
       ->type_name("N")
       ->transform(with_count_suffixes("--samples"))
       ->check(terminal::within(1, most_samples));

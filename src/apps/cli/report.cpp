@@ -238,9 +238,9 @@ void add_target_options(CLI::App& command, ReportArguments& arguments) {
     add_typed(command, name, value, "X", help)->check(terminal::within(1e-9, 1e9));
   };
   add("--target-error", arguments.target_error,
-      "compare the time and energy to this top-1 error in percent (default: the runs' own target, "
-      "else the lowest that all reach)");
-  add("--target-loss", arguments.target_loss, "the same for a validation loss");
+      "compare the time and energy needed to reach this top-1 error, in percent (default: the "
+      "runs' own target, else the lowest error that all runs reach)");
+  add("--target-loss", arguments.target_loss, "like --target-error, for a validation loss");
 }
 
 }  // namespace
@@ -249,23 +249,24 @@ void add_report(CLI::App& app, Chosen& chosen) {
   const auto arguments = std::make_shared<ReportArguments>();
   CLI::App* command =
       app.add_subcommand("report", "make one page of tables and figures from recorded runs");
-  add_typed(
-      *command, "inputs", arguments->inputs, "PATH...",
-      "records, folders of records, studies, CSV of runs (docs/report.md); or a run's id, a name, "
-      "or last. A single name means its last run; with other inputs, a name includes its repeats")
+  add_typed(*command, "inputs", arguments->inputs, "PATH...",
+            "records, folders of records, studies, CSV tables of runs (docs/report.md), ids or "
+            "names of runs, or `last`. A name means the last run with that name; if you give "
+            "several inputs, the repeats of that run are included too")
       ->required();
   add_typed(*command, "--records", arguments->records, "DIR",
-            "folder of the records (default: PARAJOULE_RECORDS, else records)");
+            "folder of the records (default: $PARAJOULE_RECORDS, else ./records)");
   add_typed(*command, "-o,--to", arguments->to, "DIR", "folder for the page (default: report)")
       ->check(terminal::wrong_folder);
   add_typed(*command, "--devices-per-node", arguments->assumed.devices_per_node, "N",
             "devices per node, where the input does not say (default: 4)")
       ->check(terminal::within(1, 1000));
   add_typed(*command, "--bias", arguments->bias, "X",
-            "bias of the sensors, where the input does not say: 0.057 is 5.7 %")
+            "systematic error of the sensors, where the input does not say; 0.057 means 5.7 %")
       ->check(terminal::within(0, 1));
-  command->add_flag("--population-deviation", arguments->population,
-                    "divide by n in standard deviations, as Huber et al. do, not by n - 1");
+  command->add_flag(
+      "--population-deviation", arguments->population,
+      "compute standard deviations with n instead of n - 1, as the study by Huber et al. does");
   add_job_length(*command, arguments->job_length);
   add_target_options(*command, *arguments);
   add_notation(*command, arguments->notation);
@@ -277,7 +278,7 @@ void add_report(CLI::App& app, Chosen& chosen) {
            "fraction of the energy that power supplies lose (default: 0.04:0.10)",
            {{0, 1}, "must be fractions from 0 to 1; write 0.04:0.10 for 4 to 10 %"});
   add_band(*command, "--cooling", arguments->assumed.cooling,
-           "PUE, energy of the building / energy of its machines (default: 1.05:1.5)",
+           "PUE: the building's energy divided by that of its machines (default: 1.05:1.5)",
            {{1, 100}, "a PUE is at least 1, because the building takes what its machines take"});
   choose(*command, chosen, [arguments] {
     if (arguments->watch) return watch(*arguments);

@@ -175,14 +175,16 @@ CLI::Option* add_provenance_flag(CLI::App& command, store::Provenance& provenanc
 }
 
 void add_list_options(CLI::App& listing, ListOptions& options) {
-  add_typed(listing, "--newest", options.newest, "N",
-            "number of runs, the newest first (default: 20, but all for totals, JSON and CSV)")
+  add_typed(
+      listing, "--newest", options.newest, "N",
+      "only the newest N runs (default: 20; totals, JSON and CSV include all runs by default)")
       ->check(terminal::within(1, 1'000'000));
   listing.add_flag("--all", options.all, "list all runs");
   add_typed(listing, "--since", options.since, "TIME",
-            "only runs that began then or later, in UTC: 2026-01-05, monday, 7d");
-  add_typed(listing, "--until", options.until, "TIME",
-            "only runs that began by then; a day or month counts up to its end");
+            "only runs that began at this time (UTC) or later, such as 2026-01-05, monday or 7d");
+  add_typed(
+      listing, "--until", options.until, "TIME",
+      "only runs that began by this time; if you give a day or a month, all of it is included");
   const auto add_filter = [&](const char* option, auto& texts, const char* help) {
     add_typed(listing, option, texts, "NAME", help)
         ->expected(1)
@@ -192,17 +194,19 @@ void add_list_options(CLI::App& listing, ListOptions& options) {
   add_filter("--name", options.names, "only runs of exactly this name; may be repeated");
   add_filter("--user", options.users, "only runs of this user; may be repeated");
   add_filter("--project", options.projects,
-             "only runs of this Slurm account, or without one, of a working folder of this name; "
-             "may be repeated");
-  listing.add_flag("--total", options.total, "add up energy, cost, CO2 and the largest waste");
+             "only runs of this project: a run's Slurm account or, if it has none, the name of its "
+             "working folder; may be repeated");
+  listing.add_flag("--total", options.total,
+                   "add up the runs' energy, cost and CO2, and show their largest waste");
   add_typed(listing, "--by", options.by, "KEY",
-            "a total for each name, user, project, day, week or month");
-  add_typed(listing, "--price", options.rates.price, "X", "price of a kWh, for runs that have none")
+            "give a total for each group of runs; KEY is name, user, project, day, week or month");
+  add_typed(listing, "--price", options.rates.price, "X",
+            "price of a kWh, for runs that were recorded without a price")
       ->check(terminal::within(0, 1e9));
   add_typed(listing, "--carbon", options.rates.carbon, "G",
-            "grams of CO2 per kWh, for runs that have no such factor")
+            "grams of CO2 per kWh, for runs that were recorded without this number")
       ->check(terminal::within(0, 1e9));
-  listing.add_flag("--json", options.json, "print JSON, for programs: docs/totals.md");
+  listing.add_flag("--json", options.json, "print JSON, for programs; see docs/totals.md");
   listing.add_flag("--csv", options.csv, "print CSV")->excludes("--json");
   add_provenance_flag(listing, options.provenance);
 }
@@ -234,12 +238,13 @@ void add_export_options(CLI::App& exporting, Arguments& arguments, const std::st
 void add_watch_options(CLI::App& watching, Arguments& arguments, const std::string& which) {
   add_typed(watching, "run", arguments.run, "RUN", which);
   add_typed(watching, "--every", arguments.watch.every_seconds, "SECONDS",
-            "time between updates (default: 2, or 10 in a pipe)")
+            "time between updates (default: 2, or 10 if the output is piped)")
       ->check(terminal::within(0.1, 86400));
   add_typed(watching, "--price", arguments.watch.price, "X",
-            "price of a kWh (default: the number that `measure` was given)")
+            "price of a kWh (default: the number given to `measure --price`)")
       ->check(terminal::within(0, 1e9));
-  watching.add_flag("--once", arguments.watch.once, "print the whole view once, also in a pipe");
+  watching.add_flag("--once", arguments.watch.once,
+                    "print the whole view once and exit, even if the output is piped");
 }
 
 void add_join_options(CLI::App& joining, Arguments& arguments, const std::string& which) {
@@ -276,7 +281,7 @@ void add_runs(CLI::App& app, Chosen& chosen) {
   const auto add = [&](const std::string& name, const std::string& help, Action action) {
     CLI::App* command = runs->add_subcommand(name, help)->allow_extras(false);
     add_typed(*command, "--records", arguments->records, "DIR",
-              "folder of the records (default: PARAJOULE_RECORDS, else records)");
+              "folder of the records (default: $PARAJOULE_RECORDS, else ./records)");
     choose(*command, chosen, [arguments, action] { return action(*arguments); });
     return command;
   };
@@ -284,11 +289,12 @@ void add_runs(CLI::App& app, Chosen& chosen) {
                    arguments->listing);
 
   const std::string which =
-      "a record's path, a run's id or its beginning, a name (its last run), or last (the default)";
-  CLI::App* showing = add("show", "show the error, work, energy and time of one run", show);
+      "a record's path, a run's id (or the start of it), a name (for the last run with that name), "
+      "or `last` (the default)";
+  CLI::App* showing = add("show", "show one run's validation error, work, energy and time", show);
   add_typed(*showing, "run", arguments->run, "RUN", which);
   showing->add_flag("--json", arguments->json,
-                    "print JSON, for programs: docs/measure.schema.json");
+                    "print JSON, for programs; see docs/measure.schema.json");
   add_provenance_flag(*showing, arguments->provenance)->needs("--json");
 
   add_watch_options(*add("watch", "show a running job live; q ends the view", show_live),

@@ -267,18 +267,19 @@ int compare(const CompareArguments& arguments) {
 
 void add_compare_options(CLI::App& comparing, CompareArguments& arguments) {
   add_typed(comparing, "sides", arguments.sides, "FIRST SECOND",
-            "records, ids, names (with their repeats), folders of records, CSV of runs")
+            "each is a record, a run's id, a folder of records, a CSV table of runs, or a name "
+            "(for the last run with that name, and any repeats of that run)")
       ->required()
       ->expected(2);
   add_typed(
       comparing, "--fail-if", arguments.limits, "LIMIT",
-      "a limit, \"joules_for_equal_work>+3%\": exit status 1 if it is exceeded, 7 if the runs "
-      "cannot tell; may be repeated")
+      "a limit on the change from FIRST to SECOND, such as \"joules_for_equal_work>+3%\"; the exit "
+      "status is 1 if it is exceeded, and 7 if the runs are inconclusive; may be repeated")
       ->expected(1)
       ->take_all();
   add_job_length(comparing, arguments.job_length);
   comparing.add_flag("--json", arguments.json,
-                     "print JSON, for programs: docs/compare.schema.json");
+                     "print JSON, for programs; see docs/compare.schema.json");
 }
 
 }  // namespace
@@ -290,7 +291,7 @@ void add_runs_compare(CLI::App& runs, Chosen& chosen) {
                           "compare two sets of runs: is the second worse than the first?")
           ->allow_extras(false);
   add_typed(*command, "--records", arguments->records, "DIR",
-            "folder of the records (default: PARAJOULE_RECORDS, else records)");
+            "folder of the records (default: $PARAJOULE_RECORDS, else ./records)");
   add_compare_options(*command, *arguments);
   choose(*command, chosen, [arguments] { return compare(*arguments); });
 }

@@ -86,7 +86,7 @@ void add_serve(CLI::App& app, Chosen& chosen) {
   add_other_meters(*command, arguments->meters, WallFiles::none);
   command->footer(
       "Prometheus finds counters in joules at http://ADDRESS:PORT/metrics, one for each device and "
-      "label. INT, TERM and HUP end it.");
+      "label (such as measured or modelled). SIGINT, SIGTERM or SIGHUP stops the server.");
   choose(*command, chosen, [arguments] { return serve(*arguments); });
 }
 

@@ -154,9 +154,11 @@ void add_model_options(CLI::App& command, ModelArguments& arguments) {
             "tokens of the whole run, such as 300B or 1T");
   add_typed(command, "--lora", arguments.lora, "RANK", "train only LoRA adapters of this rank");
   add_typed(command, "--measured", request.measured, "SECONDS",
-            "scale the prediction to a step time that you measured, or to a record");
+            "correct the prediction with a step time that you measured, or with a record of "
+            "`measure --torch`");
   add_typed(command, "--measured-with", request.measured_with, "KEY=VALUE,...",
-            "the keys in which the measured run differed from --set")
+            "the settings in which the run of --measured differed from the simulated one, such as "
+            "ranks=8,global_batch_size=64")
       ->allow_extra_args(false);
   add_typed(command, "--network", request.network, "RATE",
             "bandwidth of a node's network, such as 100Gbit/s, instead of the machine's");
@@ -167,7 +169,8 @@ void add_model_options(CLI::App& command, ModelArguments& arguments) {
   add_typed(command, "--carbon", arguments.carbon, "G",
             "also give the CO2, at this many grams per kWh");
   add_typed(command, "--pue", arguments.pue, "RATIO",
-            "also give the energy times this PUE; cost and CO2 then include it");
+            "also give the energy multiplied by this PUE (the data centre's overhead); cost and "
+            "CO2 then include that overhead");
 }
 
 void check_model_options(const CLI::App& command) {

@@ -114,16 +114,17 @@ void add_sweep(CLI::App& app, Chosen& chosen) {
   add_typed(*command, "study", arguments->file, "FILE", "study file: docs/study.md");
   command->add_flag(
       "--dry-run", arguments->dry_run,
-      "show the runs, those that cannot be run, and the scripts for Slurm; start nothing");
+      "start nothing; show the planned runs, any that cannot be run, and the scripts for Slurm");
   command->add_flag("--here", arguments->here,
-                    "run on this machine, even if the study has hosts or a table [slurm]");
+                    "run on this machine, even if the study file has hosts or a [slurm] table");
   add_typed(*command, "--hosts", arguments->hosts, "A,B,...",
-            "share each run among these machines, or those of a host file; this one comes first")
+            "spread each run's ranks over these machines, given as a list or a host file; the "
+            "first must be this machine")
       ->allow_extra_args(false);
   command->add_flag("--ssh", arguments->ssh,
                     "start `parajoule sweep --join` on the other hosts with ssh");
   add_typed(*command, "--join", arguments->join, "HOST[:PORT]",
-            "be one of the other hosts of the study that runs on HOST");
+            "make this machine take part in the study that was started on HOST");
   add_typed(*command, "--as", arguments->as, "HOST",
             "this machine's entry in the list of hosts; default: found by its address or name");
   command->footer(

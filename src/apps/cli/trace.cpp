@@ -111,17 +111,18 @@ void add_trace(CLI::App& app, Chosen& chosen) {
   add_typed(*command, "problem", words.file, "FILE", "problem file; see --example");
   add_typed(*command, "--method", words.method, "NAME", "method; see `parajoule methods`");
   add_typed(*command, "--set", words.set, "KEY=VALUE",
-            "an option of the method, or allreduce=ring, ranks_per_node=2; may be repeated")
+            "set an option of the method, or a key such as allreduce=ring or ranks_per_node=2; may "
+            "be repeated")
       ->allow_extra_args(false);
   add_typed(*command, "--steps", words.steps, "N", "steps of each rank (default: 10)")
       ->check(terminal::within(0, most_steps));
   add_typed(*command, "--ranks", words.ranks, "N",
-            "number of ranks, including those that only serve others (default: those of the "
-            "problem, and the method's parameter servers)")
+            "number of ranks, including parameter servers (default: the problem's ranks plus the "
+            "method's parameter servers)")
       ->check(terminal::within(1, most_ranks));
   add_typed(*command, "--world", arguments->world, "WORLD",
-            "how the ranks run: as threads, in virtual time, or as processes (also: mpi), "
-            "which mpirun, srun or torchrun may have started (default: threads)")
+            "how the ranks run: `threads` (default), `virtual` (on a simulated clock), or "
+            "`processes` (also `mpi`); mpirun, srun or torchrun may start the processes")
       ->check(CLI::IsMember({"threads", "virtual", "mpi", "processes"}).description(""));
   command->add_flag("--example", arguments->example,
                     "print a problem file with its keys explained");

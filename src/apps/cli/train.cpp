@@ -257,7 +257,8 @@ void add_train(CLI::App& app, Chosen& chosen) {
             "train in one process, and simulate time and energy for this machine, such as a100-hdr")
       ->check(terminal::wrong_name);
   add_typed(*command, "--profile", arguments->profile, "FILE",
-            "with --machine: simulate the costs of this larger model, such as resnet50")
+            "with --machine: simulate the time and energy of this larger model, such as resnet50, "
+            "instead of the model that is trained")
       ->check(terminal::wrong_name);
   command->add_flag_callback(
       "--check-collectives", [arguments] { arguments->set.push_back("check_collectives=true"); },
@@ -276,9 +277,9 @@ void add_train(CLI::App& app, Chosen& chosen) {
                     "print every setting and where it comes from; do not train");
   command->add_flag("--keys", arguments->keys, "print the reference of all keys (Markdown)");
   command->footer(
-      "TERM, USR1, HUP and the first interrupt stop the run after its current step with a "
-      "checkpoint (status 75); start the same command again to resume it. Under srun, mpirun or "
-      "torchrun the run uses the ranks that they have started.");
+      "On SIGTERM, SIGUSR1, SIGHUP or the first Ctrl-C, the run finishes its current step, writes "
+      "a checkpoint and exits with status 75. Start the same command again to resume it. Under "
+      "srun, mpirun or torchrun the run uses the ranks that they have started.");
   choose(*command, chosen, [arguments] { return train(*arguments); });
 }
 
