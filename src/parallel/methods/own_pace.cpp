@@ -12,8 +12,8 @@ namespace parajoule::methods {
 base::Option speeds() {
   base::Option option =
       wholes("speeds", "[]",
-             "relative speeds of the ranks that train, such as [2, 1, 1]: steps are shared in "
-             "proportion; []: equal; \"auto\": measured at the start",
+             "relative speeds of the ranks that train, such as [2, 1, 1]: faster ranks take "
+             "proportionally more steps; []: equal; \"auto\": measured at the start",
              1);
   option.choices = {"auto"};
   return option;

@@ -194,7 +194,8 @@ std::vector<Option> with_warmup(std::vector<Option> options) {
   options.push_back({.name = "warmup_epochs",
                      .kind = Kind::whole,
                      .fallback = "0",
-                     .help = "epochs of warm-up, in which the rate rises to the full rate",
+                     .help = "epochs in which the rate rises to the full rate (learning_rate, "
+                             "scaled for the batch size)",
                      .least = 0});
   options.push_back({.name = "warmup",
                      .kind = Kind::word,
@@ -205,7 +206,7 @@ std::vector<Option> with_warmup(std::vector<Option> options) {
                      .kind = Kind::word,
                      .fallback = "auto",
                      .help = "the rate at which warm-up begins; auto: learning_rate if the full "
-                             "(scaled) rate is higher, else zero",
+                             "rate is higher, else zero",
                      .choices = {"auto", "zero", "learning_rate"}});
   return options;
 }
@@ -248,25 +249,23 @@ NamedSchedule cosine_row() {
 NamedSchedule plateau_row() {
   return {
       "plateau", "lower the learning rate when the loss has stopped falling", "",
-      with_warmup(
-          {{.name = "factor",
-            .kind = Kind::number,
-            .fallback = "0.5",
-            .help = "factor for the learning rate",
-            .least = 0,
-            .most = 1},
-           {.name = "patience",
-            .kind = Kind::whole,
-            .fallback = "5",
-            .help =
-                "number of epochs that may pass without a better loss before the rate is lowered",
-            .least = 0},
-           {.name = "threshold",
-            .kind = Kind::number,
-            .fallback = "1e-4",
-            .help = "fraction by which a loss must fall to count as better",
-            .least = 0,
-            .most = 1}}),
+      with_warmup({{.name = "factor",
+                    .kind = Kind::number,
+                    .fallback = "0.5",
+                    .help = "factor for the learning rate",
+                    .least = 0,
+                    .most = 1},
+                   {.name = "patience",
+                    .kind = Kind::whole,
+                    .fallback = "5",
+                    .help = "epochs that may pass without a better loss before the rate is lowered",
+                    .least = 0},
+                   {.name = "threshold",
+                    .kind = Kind::number,
+                    .fallback = "1e-4",
+                    .help = "fraction by which a loss must fall to count as better",
+                    .least = 0,
+                    .most = 1}}),
       [](const Settings& settings, std::int64_t) -> std::unique_ptr<Schedule> {
         return std::make_unique<Plateau>(settings);
       }};
@@ -289,7 +288,7 @@ NamedSchedule cyclical_row() {
                        {.name = "shape",
                         .kind = Kind::word,
                         .fallback = "triangular",
-                        .help = "triangular2 halves the height with each cycle",
+                        .help = "triangular2 halves the amplitude with each cycle",
                         .choices = {"triangular", "triangular2"}}}),
           [](const Settings& settings, std::int64_t) -> std::unique_ptr<Schedule> {
             return std::make_unique<Cyclical>(settings);

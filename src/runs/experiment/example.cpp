@@ -279,8 +279,8 @@ A key without a table means a top-level key or, if there is none, an option of t
 record keeps each value and where it came from.
 
 A value must have the same type as its default. Numbers may have fractions unless marked "integer".
-A line that begins with "As for" lists further options with their defaults; the section that it names
-explains them.
+A line that begins with "As for" lists further options with their defaults; the section that it
+names explains them.
 )";
   text += key_sections();
   for (const ChoiceKey& choice : vocabulary.choices) text += choice_section(choice);

@@ -112,28 +112,27 @@ std::vector<Key> training() {
               .range(0, std::numeric_limits<double>::infinity())
               .is(none, result),
           key("data_fraction", &E::data_fraction, "1",
-              "fraction of each class used in training and validation, drawn by the seed")
+              "fraction of each class used in training and validation, chosen at random by `seed`")
               .range(1 / most_counted, 1)
               .is(simulated, result | length | column),
           key("start_from", &E::start_from, "",
               "initial weights, from an earlier run or a pretrained model. For a run, give a "
-              "checkpoint, its folder or its experiment's name; its best weights are preferred. "
-              "For a model, give a safetensors file, its folder, or its name in Hugging Face's "
-              "cache; empty: random weights")
+              "checkpoint, its folder or its experiment's name; with a folder or name, best.ckpt "
+              "is preferred. For a model, give a safetensors file, its folder, or its name in "
+              "Hugging Face's cache; empty: random weights")
               .is(none, result),
           key("freeze", &E::freeze, "[]",
               "parameters or modules that are not trained, as shell patterns; a pattern that "
               "begins with ! unfreezes its matches (docs/fine-tuning.md)")
               .is(simulated, result | step),
           key("keep_best", &E::keep_best, "false",
-              "keep the epoch with the lowest validation loss as best.ckpt")
+              "save the weights with the lowest validation loss as best.ckpt")
               .is(not_simulated, result),
           key("epochs", &E::epochs, "1", "passes over the training set")
               .range(1, most_counted)
               .is(simulated, result | length | column),
           key("steps", &E::steps, "",
-              "stop after this many steps, even within an epoch; with `speeds`, the fastest rank's "
-              "steps count; left out: all epochs")
+              "stop after this many steps, even within an epoch; left out: all epochs")
               .range(1)
               .is(simulated, result | length)};
 }
@@ -144,8 +143,8 @@ std::vector<Key> ranks() {
           .range(1, 1e6)
           .is(simulated, column),
       key("group_size", &E::group_size, "1",
-          "number of consecutive ranks in a group. A group trains synchronously, and a method with "
-          "local steps treats it as one rank (docs/methods.md); must divide ranks")
+          "consecutive ranks in a group. A group trains synchronously, and a method with local "
+          "steps treats it as one rank (docs/methods.md); must divide ranks")
           .range(1, 1e6)
           .is(simulated, step),
       key("elastic", &E::elastic, "false",
@@ -153,14 +152,13 @@ std::vector<Key> ranks() {
           "train --join`. global_batch_size stays the same. Only some methods allow this")
           .is(simulated),
       word("load_balancing", "auto",
-           "dynamic: the ranks of an asynchronous method draw batches from a common budget, so "
-           "fast ranks take the work of slow ones; auto: wherever that is possible",
+           "dynamic: in an asynchronous method, fast ranks take over batches from slow ones; auto: "
+           "dynamic where possible, else fixed",
            {"auto", "fixed", "dynamic"})
           .is(simulated, result | method),
       key("transport", &E::transport, "auto",
-          "how the nodes communicate; only tls is protected by the run's secret; auto: MPI if it "
-          "started the ranks, "
-          "else tls",
+          "how the nodes communicate; only tls is protected by the shared secret "
+          "(docs/without-mpi.md); auto: MPI if it started the ranks, else tls",
           {"auto", "tls", "ucx"})
           .is(not_simulated),
       key("ranks_per_node", &E::ranks_per_node, "",
@@ -168,7 +166,8 @@ std::vector<Key> ranks() {
           .range(1, 1e6)
           .is(simulated),
       key("local_batch_size", &E::local_batch_size, "",
-          "samples per rank and step (LBS); left out: global_batch_size / training ranks, or 64")
+          "samples per rank and step (LBS); left out: global_batch_size / training ranks, or 64 if "
+          "both are left out")
           .range(1, most_counted)
           .is(simulated, column),
       key("global_batch_size", &E::global_batch_size, "",
@@ -207,15 +206,15 @@ std::vector<Key> learning_rate() {
               "multiplied by (1 - m) / (1 - momentum)")
               .is(none, result),
           key("clip_norm", &E::clip_norm, "",
-              "a gradient with a larger norm is scaled down to it; not 0; left out: no clipping")
+              "clip each gradient to this norm, which must not be 0; left out: no clipping")
               .range(0)
               .is(simulated, result)};
 }
 
 std::vector<Key> evaluation() {
   return {key("evaluation_batch_size", &E::evaluation_batch_size, "500",
-              "batch size in evaluation (default of gpt2: 1024 / context); the result does not "
-              "depend on the number of ranks")
+              "batch size in evaluation (for gpt2, the default is 1024 / `context`); the result "
+              "does not depend on the number of ranks")
               .range(1, most_counted)
               .is(simulated, result),
           key("evaluate_training_set", &E::evaluate_training_set, "false",
@@ -229,29 +228,29 @@ std::vector<Key> evaluation() {
               .range(1, most_counted)
               .is(not_simulated),
           key("target_error", &E::target_error, "",
-              "stop when an evaluation reaches this top-1 validation error, in percent; left out: "
-              "no target")
+              "stop when an evaluation reaches this top-1 validation error, in percent")
               .range(0, 100)
               .is(not_simulated, result),
           key("target_loss", &E::target_loss, "",
-              "stop when an evaluation reaches this validation loss; left out: no target")
+              "stop when an evaluation reaches this validation loss")
               .range(0)
               .is(not_simulated, result)};
 }
 
 std::vector<Key> numbers() {
-  return {key("precision", &E::precision, "float32",
-              "number format of matrix products; weights are at least float32",
-              {"float64", "float32", "bfloat16", "float16"})
-              .is(simulated, result | step),
-          key("buffers", &E::buffers, "mean",
-              "normalisation statistics in evaluation: the ranks' mean, or the first rank's",
-              {"mean", "first"})
-              .is(none, result),
-          key("settling_steps", &E::settling_steps, "0",
-              "number of first steps to set apart; the summary also gives its figures without them")
-              .range(0)
-              .is(none)};
+  return {
+      key("precision", &E::precision, "float32",
+          "number format of matrix products; weights are at least float32",
+          {"float64", "float32", "bfloat16", "float16"})
+          .is(simulated, result | step),
+      key("buffers", &E::buffers, "mean",
+          "batch normalisation statistics used in evaluation: the ranks' mean, or the first rank's",
+          {"mean", "first"})
+          .is(none, result),
+      key("settling_steps", &E::settling_steps, "0",
+          "the run's summary also shows its figures without this many first steps")
+          .range(0)
+          .is(none)};
 }
 
 std::vector<Key> trouble() {
@@ -264,14 +263,15 @@ std::vector<Key> trouble() {
           .is(none),
       word("on_nan", "abort", "what to do if the loss is not a number", {"abort"}).is(none),
       key("checkpoint_every_steps", &E::checkpoint_every_steps, "0",
-          "steps between additional checkpoints; 0: only by time")
+          "steps between checkpoints, in addition to those of checkpoint_every_minutes; 0: none")
           .range(0)
           .is(not_simulated),
       key("checkpoint_every_minutes", &E::checkpoint_every, "10",
           "minutes between checkpoints; 0: only when the run ends or is stopped")
           .range(0)
           .is(not_simulated),
-      key("checkpoints", &E::checkpoints, "checkpoints", "parent of each run's checkpoint folder")
+      key("checkpoints", &E::checkpoints, "checkpoints",
+          "folder that contains each run's checkpoint folder")
           .is(none, label),
       key("stall_seconds", &E::stall, "60",
           "after waiting this long, a rank reports which ranks it waits for")
@@ -295,7 +295,7 @@ std::vector<Key> machine() {
               {"cpu", "cuda", "auto"})
               .is(not_simulated, step),
           key("convolutions", &E::convolutions, "estimated",
-              "how CPUs choose each layer's algorithm (docs/convolutions.md)",
+              "how each convolution's algorithm is chosen on CPUs (docs/convolutions.md)",
               {"estimated", "measured", "libtorch"})
               .is(not_simulated, step),
           key("cudnn", &E::cudnn, "true", "use cuDNN on GPUs").is(not_simulated, step),

@@ -161,15 +161,15 @@ base::Option file_option(std::string_view name, std::string_view fallback, std::
 
 Kind idx() {
   std::vector<base::Option> options = {
-      file_option("folder", ".", "folder of the four files, each with or without .gz"),
+      file_option("folder", ".", "folder of the four files"),
       file_option("training_pictures", "train-images-idx3-ubyte",
-                  "file in this folder with the images, as (N,H,W) or (N,C,H,W) bytes"),
+                  "file in `folder` with the images, as (N,H,W) or (N,C,H,W) bytes"),
       file_option("training_labels", "train-labels-idx1-ubyte",
-                  "file in this folder with the labels, as (N) bytes"),
+                  "file in `folder` with the labels, as (N) bytes"),
       file_option("validation_pictures", "t10k-images-idx3-ubyte",
-                  "file in this folder with the images, as (N,H,W) or (N,C,H,W) bytes"),
+                  "file in `folder` with the images, as (N,H,W) or (N,C,H,W) bytes"),
       file_option("validation_labels", "t10k-labels-idx1-ubyte",
-                  "file in this folder with the labels, as (N) bytes")};
+                  "file in `folder` with the labels, as (N) bytes")};
   std::ranges::copy(looks_options({.mean = "[0.5]", .deviation = "[0.5]"}),
                     std::back_inserter(options));
   return {.name = "idx",

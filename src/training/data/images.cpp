@@ -206,15 +206,15 @@ Kind images() {
                         {.name = "training",
                          .kind = Of::word,
                          .fallback = "train",
-                         .help = "folder or tar in it with the training images"},
+                         .help = "subfolder or tar file with the training images"},
                         {.name = "validation",
                          .kind = Of::word,
                          .fallback = "val",
-                         .help = "folder or tar in it with the validation images"},
+                         .help = "subfolder or tar file with the validation images"},
                         {.name = "ground_truth",
                          .kind = Of::word,
                          .fallback = "",
-                         .help = "file in this folder that gives each validation image's class, if "
+                         .help = "file in `folder` that gives each validation image's class, if "
                                  "the images are not sorted into class folders"}},
             .open = open_images};
   for (const base::Option& option : preprocessing_options()) kind.options.push_back(option);

@@ -136,11 +136,11 @@ std::unique_ptr<Dataset> open_teacher(const base::Settings& /*settings*/, Split 
 }  // namespace
 
 Kind teacher() {
-  return {
-      .name = "teacher",
-      .summary = "429 600 generated images of noise, 6x6, in the 10 classes of a random network",
-      .options = {},
-      .open = open_teacher};
+  return {.name = "teacher",
+          .summary =
+              "429 600 generated images of noise, 6x6; a random network sorts them into 10 classes",
+          .options = {},
+          .open = open_teacher};
 }
 
 }  // namespace parajoule::data

@@ -22,14 +22,15 @@ std::unique_ptr<Dataset> following(const base::Settings& settings, Split split) 
 }
 
 std::vector<base::Option> weather_options(std::string_view folder, std::string_view help) {
-  return {{.name = "folder", .kind = base::Option::Kind::word, .fallback = folder, .help = help},
-          {.name = "ahead",
-           .kind = base::Option::Kind::whole,
-           .fallback = "1",
-           .help = "number of successive forecast steps, each from the one before: 1 to train, 2 "
-                   "to fine-tune",
-           .least = 1,
-           .most = 100}};
+  return {
+      {.name = "folder", .kind = base::Option::Kind::word, .fallback = folder, .help = help},
+      {.name = "ahead",
+       .kind = base::Option::Kind::whole,
+       .fallback = "1",
+       .help =
+           "forecast steps, each starting from the previous forecast: 1 to train, 2 to fine-tune",
+       .least = 1,
+       .most = 100}};
 }
 
 }  // namespace

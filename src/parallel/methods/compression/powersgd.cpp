@@ -124,9 +124,9 @@ void PowerSgd::draw_start(std::uint64_t seed) {
 
 Compression powersgd_entry() {
   return {.name = "powersgd",
-          .summary = "two thin factors of each matrix, with error feedback",
+          .summary = "a low-rank approximation of each matrix, with error feedback",
           .paper = "arXiv:1905.13727",
-          .options = {whole("rank", "2", "columns of the factors (r)", 1, 4096)},
+          .options = {whole("rank", "2", "rank of the approximation (r)", 1, 4096)},
           .make = new_compressor<PowerSgd>,
           .memory = powersgd_memory,
           .has_residual = true};

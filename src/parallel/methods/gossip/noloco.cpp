@@ -122,7 +122,9 @@ Traits traits(const Settings& settings) {
 
 Entry entry() {
   return {.name = "noloco",
-          .summary = "each rank trains alone; every `period` steps random pairs take an outer step",
+          .summary =
+              "each rank trains alone; every `period` steps random pairs take an outer step, like "
+              "diloco",
           .paper = "arXiv:2506.10911",
           .options = {whole("period", "50", "steps between two outer steps (H)", 1),
                       number("outer_rate", "0.7", "learning rate of the outer step (gamma)", 0),

@@ -307,33 +307,32 @@ Traits traits(const Settings& settings) {
 }  // namespace
 
 Entry entry() {
-  return {
-      .name = "daso",
-      .summary =
-          "averages gradients within each node, and weights between nodes through one rank per "
-          "node in turn",
-      .paper = "arXiv:2104.05588",
-      .options =
-          {whole("global_skip", "4",
-                 "initial number of batches between two exchanges of the nodes; 0: a "
-                 "blocking exchange in every batch",
-                 0),
-           whole("local_skip", "1", "initial number of batches between two averages within a node",
-                 1),
-           whole("wait", "1",
-                 "initial number of batches until an exchange is merged (S); at most global_skip",
-                 1),
-           whole("warmup_epochs", "4",
-                 "epochs at the beginning with a blocking exchange in every batch", 0),
-           whole("cooldown_epochs", "4",
-                 "epochs at the end with a blocking exchange in every batch", 0),
-           word("downcast", "bfloat16",
-                "number format of the weights in blocking exchanges between nodes",
-                {"bfloat16", "none"})},
-      .role = role,
-      .traits = traits,
-      .make = construct<Daso>,
-      .regimes = regimes};
+  return {.name = "daso",
+          .summary =
+              "averages gradients within each node, and weights between nodes through one rank per "
+              "node in turn",
+          .paper = "arXiv:2104.05588",
+          .options = {whole("global_skip", "4",
+                            "initial number of batches between two exchanges of the nodes; 0: a "
+                            "blocking exchange in every batch",
+                            0),
+                      whole("local_skip", "1",
+                            "initial number of batches between two averages within a node", 1),
+                      whole("wait", "1",
+                            "initial number of batches from starting an exchange to applying it "
+                            "(S); at most global_skip",
+                            1),
+                      whole("warmup_epochs", "4",
+                            "epochs at the beginning with a blocking exchange in every batch", 0),
+                      whole("cooldown_epochs", "4",
+                            "epochs at the end with a blocking exchange in every batch", 0),
+                      word("downcast", "bfloat16",
+                           "number format of the weights in blocking exchanges between nodes",
+                           {"bfloat16", "none"})},
+          .role = role,
+          .traits = traits,
+          .make = construct<Daso>,
+          .regimes = regimes};
 }
 
 }  // namespace parajoule::methods::daso

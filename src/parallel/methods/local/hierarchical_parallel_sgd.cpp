@@ -178,7 +178,7 @@ Entry entry() {
   return {
       .name = "hierarchical_parallel_sgd",
       .summary =
-          "ranks train on replicas; each period's gradients are summed and move the global "
+          "each rank trains alone; each period's gradients are summed and update the global "
           "weights one period later",
       .paper = "arXiv:2009.02701",
       .options = {whole("period", "4", "steps in a period (H)", 1),

@@ -195,20 +195,23 @@ Traits traits(const Settings& settings) {
 }  // namespace
 
 Entry entry() {
-  return {.name = "streaming_diloco",
-          .summary = "like diloco, one fragment of the weights at a time, while training goes on",
-          .paper = "arXiv:2501.18512",
-          .options = {whole("period", "100", "steps between two outer steps of a fragment (H)", 1),
-                      whole("fragments", "4", "parts of the weights; must divide period (P)", 1),
-                      whole("delay", "1", "steps during which an exchange is under way (tau)", 0),
-                      number("own_share", "0.5",
-                             "share of a rank's own weights after a merge (alpha)", 0, 1),
-                      number("outer_rate", "0.4", "learning rate of the outer step (gamma)", 0),
-                      number("outer_momentum", "0.9", "momentum of the outer step (mu)", 0, 1)},
-          .addons = {compression_addon()},
-          .role = role,
-          .traits = traits,
-          .make = construct<StreamingDiloco>};
+  return {
+      .name = "streaming_diloco",
+      .summary = "like diloco, one fragment of the weights at a time, while training goes on",
+      .paper = "arXiv:2501.18512",
+      .options = {whole("period", "100", "steps between two outer steps of a fragment (H)", 1),
+                  whole("fragments", "4", "parts of the weights; must divide period (P)", 1),
+                  whole("delay", "1", "steps during which an exchange is under way (tau)", 0),
+                  number(
+                      "own_share", "0.5",
+                      "share of its own weights that a rank keeps when merging an exchange (alpha)",
+                      0, 1),
+                  number("outer_rate", "0.4", "learning rate of the outer step (gamma)", 0),
+                  number("outer_momentum", "0.9", "momentum of the outer step (mu)", 0, 1)},
+      .addons = {compression_addon()},
+      .role = role,
+      .traits = traits,
+      .make = construct<StreamingDiloco>};
 }
 
 }  // namespace parajoule::methods::streaming_diloco

@@ -209,7 +209,7 @@ void check_optimizer(const Settings& settings, std::optional<double> momentum) {
 Entry entry() {
   base::Option cuts = wholes(
       "cuts", "[]",
-      "the first block of each stage except the first, or \"all\"; []: one stage per rank", 0);
+      "blocks at which a new stage begins, counted from 0, or \"all\"; []: one stage per rank", 0);
   cuts.choices = {"all"};
   return {.name = "pipelined_backpropagation",
           .summary = "a pipeline that stays full: each stage updates with delayed gradients",
@@ -217,7 +217,9 @@ Entry entry() {
           .options = {cuts,
                       word("compensation", "both", "how the delay of gradients is compensated",
                            {"none", "spike", "prediction", "both"}),
-                      word("prediction", "velocity", "what the weights are predicted from",
+                      word("prediction", "velocity",
+                           "predict future weights from the momentum (velocity), or from their "
+                           "last change (weights)",
                            {"velocity", "weights"})},
           .traits =
               [](const Settings& settings) {

@@ -134,16 +134,15 @@ Entry entry() {
       .name = "dssp",
       .summary = "like ssp, but adapts the staleness limit to reduce waiting",
       .paper = "arXiv:1908.11848",
-      .options =
-          {whole("lower", "3",
-                 "steps that any rank may be ahead of the slowest without waiting (s_L)", 0),
-           whole("range", "12",
-                 "further steps that the fastest rank may be ahead, in addition to `lower` (r_max)",
-                 0, 1000),
-           word("mode", "clamped",
-                "clamped: the fastest rank waits beyond lower + range steps; literal: no "
-                "limit, as in the paper's pseudocode",
-                {"clamped", "literal"})},
+      .options = {whole("lower", "3",
+                        "steps that any rank may be ahead of the slowest without waiting (s_L)", 0),
+                  whole("range", "12",
+                        "steps that the fastest rank may be ahead in addition to `lower` (r_max)",
+                        0, 1000),
+                  word("mode", "clamped",
+                       "clamped: the fastest rank waits if more than `lower` + `range` steps "
+                       "ahead; literal: no limit, as in the paper's pseudocode",
+                       {"clamped", "literal"})},
       .role = role,
       .traits = traits,
       .make = construct<Dssp>};

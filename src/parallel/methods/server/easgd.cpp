@@ -71,23 +71,21 @@ Traits traits(const Settings& settings) {
 }  // namespace
 
 Entry entry() {
-  return {
-      .name = "easgd",
-      .summary =
-          "each rank trains alone; every `period` steps it and a centre on a server pull each "
-          "other closer",
-      .paper = "arXiv:1412.6651",
-      .options = {servers(), whole_tensors(), speeds(),
-                  whole("period", "10",
-                        "steps of a rank between two exchanges with the centre (tau)", 1),
-                  number(
-                      "pull", "0",
-                      "moving rate (beta): a rank and the centre move towards each other by this "
-                      "fraction of their distance; 0: 0.9 / training ranks",
-                      0, 1)},
-      .role = role_with_speeds,
-      .traits = traits,
-      .make = construct<Easgd>};
+  return {.name = "easgd",
+          .summary =
+              "each rank trains alone; every `period` steps its weights and a server's (the "
+              "centre) move towards each other",
+          .paper = "arXiv:1412.6651",
+          .options = {servers(), whole_tensors(), speeds(),
+                      whole("period", "10",
+                            "steps of a rank between two exchanges with the centre (tau)", 1),
+                      number("pull", "0",
+                             "a rank and the centre each move by this fraction of their distance "
+                             "(beta); 0 means 0.9 / training ranks",
+                             0, 1)},
+          .role = role_with_speeds,
+          .traits = traits,
+          .make = construct<Easgd>};
 }
 
 }  // namespace parajoule::methods::easgd

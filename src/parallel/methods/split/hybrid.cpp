@@ -301,17 +301,17 @@ Holding holding(const layout::Layout& model, const Placement& at, const Settings
 }  // namespace
 
 Entry entry() {
-  return {.name = "hybrid",
-          .summary = "synchronous training in which groups of ranks split the linear layers",
-          .paper = "arXiv:1602.06709",
-          .options = {whole("groups", "0",
-                            "number of groups, which must divide the number of ranks; 0: the "
-                            "number with the least traffic",
-                            0)},
-          .role = role,
-          .traits = [](const Settings&) { return Traits{.one_model = true}; },
-          .make = construct<Hybrid>,
-          .holding = holding};
+  return {
+      .name = "hybrid",
+      .summary = "synchronous training in which groups of ranks split the linear layers",
+      .paper = "arXiv:1602.06709",
+      .options = {whole(
+          "groups", "0",
+          "number of groups, which must divide `ranks`; 0: the number with the least traffic", 0)},
+      .role = role,
+      .traits = [](const Settings&) { return Traits{.one_model = true}; },
+      .make = construct<Hybrid>,
+      .holding = holding};
 }
 
 }  // namespace parajoule::methods::hybrid

@@ -38,7 +38,8 @@ std::vector<Overlap> made_overlaps() {
                    {.name = "bucket_bytes",
                     .kind = Option::Kind::whole,
                     .fallback = "4194304",
-                    .help = "least size of a bucket",
+                    .help =
+                        "size at which a bucket is summed; the first bucket needs only an eighth",
                     .least = 1},
                    {.name = "measured_steps",
                     .kind = Option::Kind::whole,
