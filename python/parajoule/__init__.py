@@ -17,14 +17,15 @@ start the meters there:
             ...
     print(solve.result())
 
-Regions may nest and overlap, in any threads; beginning and ending one takes microseconds. Once the
-program uses GPUs through PyTorch, a metered region also waits for them when it begins and ends, so
-that it covers the work that it launched. Measured and modelled energies are never added to each
-other.
+Regions may nest and overlap, in any threads; beginning and ending one takes microseconds. If the
+program uses GPUs through PyTorch, a metered region also synchronises them at its beginning and end,
+so that its energy includes the kernels launched in it. Measured and modelled energies are never
+added to each other.
 
-This module needs libparajoule_meter.so, and looks for that library in four places: the path in the
-environment variable PARAJOULE_LIBRARY, the module's own folder, the installation of the `parajoule`
-command, and the system's library path. Python 3.7 and later. Licence: Apache 2.0.
+This module needs Python 3.7 or later, and libparajoule_meter.so. It loads that library from the
+path in the environment variable PARAJOULE_LIBRARY. If the variable is not set, it searches the
+module's own folder, the installation of the `parajoule` command, and the system's library path.
+Licence: Apache 2.0.
 """
 
 import contextlib
@@ -46,7 +47,7 @@ _OK = 0
 
 
 class Error(RuntimeError):
-    """A call failed; the message is one line."""
+    """The exception that is raised when a call fails. Its message is one line."""
 
 
 class Energy(namedtuple("Energy", "device device_kind label covers joules resolution bias"
@@ -54,25 +55,28 @@ class Energy(namedtuple("Energy", "device device_kind label covers joules resolu
     """The energy of a region from one source, such as a GPU's energy counter.
 
     Attributes:
-        device: Its name, such as "package-0" or "GPU 3".
+        device: The device's name, such as "package-0" or "GPU 3".
         device_kind: "cpu", "memory", "gpu", "platform" or "node".
         label: "measured" or "modelled".
         covers: What the source measures.
         joules: The energy. If it was not metered, this is None, never 0.
         resolution: The random error, as the half width of a 95 % interval in joules.
-        bias: The systematic error of this type of sensor, in the same form.
+        bias: The systematic error of this type of sensor, also as such a half width.
         covered_seconds: How much of the region's time has readings.
-        counts: Whether it is included in the total of its label.
+        counts: Whether this energy is included in the measured or modelled `Total`. For example, it
+            is not if another source already covers it.
         remarks: Problems such as gaps in the readings, one per line.
     """
     __slots__ = ()
 
 
 class Total(namedtuple("Total", "joules half_width")):
-    """The measured or the modelled total.
+    """A region's energy, summed over either the measured or the modelled sources.
 
     Attributes:
-        joules, half_width: The energy, and half of its 95 % interval or, if modelled, assumed range.
+        joules: The energy.
+        half_width: The uncertainty, as in `joules` ± `half_width`. This range is a 95 % interval
+            for measured energy, and an assumed range for modelled energy.
     """
     __slots__ = ()
 
@@ -87,10 +91,11 @@ class Result(namedtuple("Result", "seconds exact_seconds energies measured model
 
     Attributes:
         seconds: The length of the region.
-        exact_seconds: The additional time that an exact region took to read the counters.
+        exact_seconds: The additional time spent reading the energy counters because of
+            `exact=True`.
         energies: An `Energy` for each source.
         measured: The `Total` of the measured sources, or None if there is none.
-        modelled: The same for the modelled sources.
+        modelled: The `Total` of the modelled sources, or None if there is none.
     """
     __slots__ = ()
 
@@ -301,8 +306,8 @@ def _start(hertz):
 
 
 def start(hertz=0):
-    """Opens all meters of this node and reads them in a thread. Call it in one process per node.
-    If the meter is running already, it goes on as it is.
+    """Opens all meters of this node and reads them in a thread. Call it in one process per node. If
+    metering has already started, it continues unchanged.
 
     Args:
         hertz: Readings per second, at most 1000. 0 means the default of 10.
@@ -316,8 +321,9 @@ def stop():
 
 
 class metering:
-    """A context manager that calls `start(hertz)` and `stop()`. If several are open, the meter runs
-    until the last has ended. A meter that was running before the first goes on.
+    """A context manager that calls `start(hertz)` and `stop()`. If several such contexts are open,
+    metering stops when the last one ends. If you had already called `start()` yourself, metering
+    continues after that.
 
     Args:
         hertz: Readings per second, as for `start`.
@@ -338,8 +344,8 @@ class metering:
 
 
 def synchronise_with(wait):
-    """Sets how regions wait for devices when they begin and end, in place of the wait for PyTorch's
-    GPUs.
+    """Sets the function that regions call at their beginning and end to wait for the GPUs. By
+    default, they synchronise the GPUs that PyTorch uses.
 
     Args:
         wait: A function such as `cupy.cuda.runtime.deviceSynchronize`, or None not to wait at all.
@@ -356,8 +362,9 @@ class Region:
 
     Args:
         name: Its name in tables and records, of at most 1000 bytes.
-        exact: Also reads the energy counters at both ends, which may take milliseconds. Use it for
-            regions that are shorter than the time between two readings.
+        exact: If True, the energy counters are also read when the region begins and ends, which may
+            take milliseconds. Use it for regions that are shorter than the time between two regular
+            readings, by default 0.1 s.
     """
 
     def __init__(self, name, exact=False):
@@ -406,11 +413,13 @@ class Region:
         return called
 
     def forget(self):
-        """Frees the readings of this region; result() is not available any more."""
+        """Frees the memory of this region's meter readings. Afterwards, you cannot call
+        `result()`."""
         _checked(_library.parajoule_forget(self._id))
 
     def result(self):
-        """Waits for two more readings and returns the `Result`; for an open region, up to now."""
+        """Returns the region's `Result`. It may first wait for the next two readings of the meters.
+        If the region has not ended, the result covers the time up to now."""
         return _result(_library.parajoule_energy_of, self._id)
 
 
@@ -421,13 +430,15 @@ _has_refused_score = False
 
 
 def score(**values: Any) -> None:
-    """Records how good the model is now, as in `score(validation_loss=0.31)`, so that versions of
-    a job are compared after equal work. It does nothing outside `parajoule measure`. If several
-    ranks report a name, only the value of the lowest rank counts.
+    """Records how good the model is now, as in `score(validation_loss=0.31)`, so that two versions
+    of a job can be compared after the same number of tokens or samples. It does nothing outside
+    `parajoule measure`. If several ranks report the same score, only the lowest rank's value is
+    recorded.
 
     Args:
-        values: Numbers, or tensors and arrays with one element. None is skipped. So is anything
-            else, with one line on standard error instead of an exception.
+        values: Numbers, or tensors and arrays with one element. A value of None is skipped. An
+            invalid value raises no exception and is skipped too; the first one prints a warning on
+            standard error.
     """
     global _has_refused_score
     if "PARAJOULE_REGIONS" not in os.environ:

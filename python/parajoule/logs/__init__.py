@@ -9,7 +9,8 @@
         wandb.log(energy.metrics())             # on rank 0
     energy.finish()
 
-The modules `transformers`, `lightning` and `accelerate` do this for those frameworks.
+With Transformers, Lightning or Accelerate, use the submodule of that name, which makes these calls
+for you.
 """
 
 from parajoule.logs.log import EnergyLog

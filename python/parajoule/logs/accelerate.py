@@ -1,4 +1,4 @@
-"""Energy in what a program logs through Accelerate.
+"""Energy in the logs of a program that uses Accelerate.
 
     accelerator = Accelerator(log_with="tensorboard", project_dir="logs")
     log_energy(accelerator, carbon=380)
@@ -25,8 +25,9 @@ _FILE = "parajoule_energy.json"  # in the folder of a state
 
 
 def log_energy(accelerator: Any, carbon: float | None = None, pue: float = 1.0) -> EnergyLog:
-    """From now on, `accelerator.log()` adds the energy, and `save_state()` and `load_state()` keep
-    its total. Call it on every rank. Returns the `EnergyLog` that it uses.
+    """From now on, `accelerator.log()` also logs the energy, and `save_state()` and `load_state()`
+    save and restore the energy used so far. Call it on every rank. Returns the `EnergyLog` that it
+    uses.
 
     Args:
         accelerator: Your `Accelerator`, before it loads a state.

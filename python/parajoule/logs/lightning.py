@@ -18,7 +18,8 @@ __all__ = ["EnergyCallback"]
 
 
 class EnergyCallback(Callback):
-    """Logs the energy of `fit` every `log_every_n_steps`. On rank 0, `metrics` has the last log.
+    """Logs the energy of `fit` every `log_every_n_steps`. On rank 0, the callback's attribute
+    `metrics` has the values that were logged last.
 
     Args:
         carbon, pue: The factors for emissions, as for `EnergyLog`.

@@ -97,13 +97,13 @@ def _all_joules(state: Mapping[str, Any]) -> float:
 
 class EnergyLog:
     """Meters all nodes of a training from now on. Create it on every rank; rank 0 gets the sums.
-    Once the arguments are accepted, a failure is a warning and never an exception.
+    Invalid arguments here raise an exception. Any later failure only gives a warning.
 
     Args:
         carbon: Your grid's grams of CO2 per kWh, 0 to 5000. Without it, no emissions are given.
         pue: The building's power usage effectiveness, 1 to 10. It multiplies only the emissions.
         folder: Where rank 0 keeps the latest totals, so that a resumed run also counts the energy
-            between its checkpoint and the interruption. Without it, no such file is written.
+            between its checkpoint and the interruption. Without a folder, no file is written.
     """
 
     def __init__(self, carbon: float | None = None, pue: float = 1.0,
@@ -136,12 +136,13 @@ class EnergyLog:
         return {**self.__dict__, "_exchange": None, "_file": None, "_counting": None}
 
     def step(self, samples: float = 0, tokens: float = 0, unpadded_tokens: float = 0) -> None:
-        """Counts this rank's batch. Ranks that see the same batch each give their share of it.
+        """Counts the samples and tokens of this rank's batch. If N ranks process the same batch, as
+        in tensor parallelism, each passes its counts divided by N.
 
         Args:
             samples: The batch's number of samples, for the joules per sample.
             tokens: Its number of tokens, for the joules per token.
-            unpadded_tokens: Those of them that are not padding.
+            unpadded_tokens: Its number of tokens without padding.
         """
         if self._exchange:
             self._counting.call(self._add_work, self._exchange, samples, tokens, unpadded_tokens)
@@ -159,15 +160,18 @@ class EnergyLog:
         exchange.work = Work(counts, first, now - self._first_step)
 
     def metrics(self) -> dict[str, float]:
-        """The totals, and the rates since the previous call. It never waits, and is empty except on
-        rank 0. Calls within half a second get the same answer, to keep short steps fast."""
+        """Returns a dictionary with the totals so far, and with the power and the joules per sample
+        or token since the previous call. The dictionary is empty except on rank 0. The call never
+        waits for other ranks. To keep short steps fast, the values are recomputed at most every
+        half second."""
         now = time.monotonic()
         if now - self._latest_time >= 0.5:
             self._latest, self._latest_time = self._metrics(final=False), now
         return dict(self._latest)
 
     def finish(self) -> dict[str, float]:
-        """Stops metering, and gives the totals with the mean rates. Call it on every rank."""
+        """Stops metering. Returns the totals, the mean power and the mean joules per sample or
+        token. Call it on every rank."""
         if self._exchange:
             with guarded("ending the energy log"):
                 self._exchange.finish()
@@ -217,13 +221,14 @@ class EnergyLog:
                 self._start_file()
 
     def gpus(self) -> collections.Counter[str]:
-        """How many GPUs of each model count as the job's."""
+        """Returns how many GPUs the job uses, as a `Counter` with an entry for each GPU model."""
         reports = self._exchange.reports() if self._exchange else {}
         return collections.Counter(device.gpu for device, _ in _longest(reports)
                                    if device.gpu and device.label in _LABELS)
 
     def complete(self) -> bool:
-        """False if a rank or meter failed, or if only some starts of a resumed run had a meter."""
+        """Returns whether the totals are complete. They are not if a rank or a meter failed, or if
+        a resumed run had a power meter in some of its launches but not in others."""
         if not self._exchange or not self._earlier_complete:
             return False
         reports = self._exchange.reports()

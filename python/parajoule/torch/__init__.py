@@ -10,9 +10,9 @@
     method.finish()
 
 `python3 -m parajoule.torch` lists the methods, `parajoule methods NAME` their options, and
-docs/pytorch.md is the manual. Needs PyTorch 1.13 or later and libparajoule_method.so, which is
-looked for at the path in the environment variable PARAJOULE_METHOD_LIBRARY, and where
-libparajoule_meter.so is.
+docs/pytorch.md is the manual. This module needs PyTorch 1.13 or later, and libparajoule_method.so.
+It loads that library from the path in the environment variable PARAJOULE_METHOD_LIBRARY. If the
+variable is not set, it searches the same folders as for libparajoule_meter.so.
 
 `profile(model, batch)` measures a model for `parajoule simulate`: docs/profiles.md.
 """

@@ -1,4 +1,4 @@
-"""A method for a loop with Accelerate.
+"""Parajoule's training methods for a loop that uses Accelerate.
 
     model, optimizer, loader = accelerator.prepare(model, optimizer, loader)
     method = attach(accelerator, name, **options)
@@ -21,15 +21,17 @@ _UNSUPPORTED = ("DEEPSPEED", "FSDP", "MEGATRON_LM", "XLA")
 
 
 def attach(accelerator: Any, name: str, **options: Any) -> Methods:
-    """Trains with a method from now on. All ranks call it. `save_state` and `save_model` then save
-    the averaged weights, and `load_state` resumes the method.
+    """From now on, your loop trains with the method `name`. Call `attach` on all ranks.
+    `save_state` and `save_model` then save the weights of `Method.averaged`, and `load_state` also
+    restores the method's state.
 
     Args:
         accelerator: Your `Accelerator`, after it has prepared the model and the optimizer.
         name, **options: The method and its keyword arguments, as for `Method`.
 
     Returns:
-        A `Methods`. Evaluate within its `averaged()`, and call its `finish()` after the last step.
+        A `Methods` object. Evaluate within its `averaged()`, and call its `finish()` after the last
+        step.
     """
     if hasattr(accelerator, _ATTACHED):
         raise ValueError("the accelerator has a method already; call its finish() first")
@@ -59,11 +61,12 @@ def attach(accelerator: Any, name: str, **options: Any) -> Methods:
 
 
 def shard_within_groups(accelerator: Any) -> None:
-    """Makes FSDP2 shard the model within each replica and all-reduce nothing between them, so that
-    `attach` can take a `group_size`.
+    """Makes FSDP2 shard the model within each group of ranks, without all-reducing gradients
+    between the groups. With FSDP2, you need this call to pass `group_size` to `attach`.
 
     Args:
-        accelerator: Your `Accelerator`, before `prepare()`, with a `dp_replicate_size` above 1.
+        accelerator: Your `Accelerator`, before `prepare()`. Its `dp_replicate_size` is the number
+            of groups, and must be above 1.
     """
     config = accelerator.parallelism_config
     if not accelerator.is_fsdp2 or config is None or config.dp_replicate_size < 2:

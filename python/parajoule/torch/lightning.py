@@ -1,4 +1,4 @@
-"""A method for Lightning's Trainer.
+"""Parajoule's training methods for Lightning's Trainer.
 
     trainer = Trainer(strategy="ddp", callbacks=[MethodCallback(name, **options)])
 """
@@ -20,8 +20,9 @@ _EXCEPT = {"DeepSpeedStrategy", "XLAStrategy", "SingleDeviceXLAStrategy"}  # the
 
 
 class MethodCallback(Callback):
-    """Trains with a method, one for each optimizer. Validation and checkpoints have the averaged
-    weights, and `fit(ckpt_path=...)` resumes the method.
+    """Makes the Trainer train with the method `name`. Each optimizer gets its own `Method`.
+    Validation and checkpoints use the weights of `Method.averaged`, and `fit(ckpt_path=...)` also
+    restores the method's state.
 
     Args:
         name, **options: The method and its keyword arguments, as for `Method`.

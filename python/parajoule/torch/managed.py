@@ -147,8 +147,8 @@ class ManagedMethod(Method):
 
 
 class Methods:
-    """The `Method` objects of a training, one for each of its optimizers. All ranks make each call
-    together."""
+    """The `Method` objects of a training, one for each of its optimizers. All ranks must call each
+    of the functions below together."""
 
     def __init__(self, name: str, pairs: Sequence[tuple[torch.nn.Module, Any]],
                  options: dict[str, Any]) -> None:
@@ -218,13 +218,15 @@ class Methods:
             self._enter()
 
     def checkpoint(self) -> list[Any] | None:
-        """Returns each method's checkpoint, without frozen parameters, on rank 0; else None."""
+        """On rank 0, returns a list with each method's checkpoint, which leaves out frozen
+        parameters. On other ranks, returns None."""
         with self.own_weights():
             found = [method.checkpoint() for method in self.each]
         return found if self._ranks.rank == 0 else None
 
     def load_state_dict(self, saved: list[Any] | None) -> None:
-        """Resumes a program that writes its own files.
+        """Resumes the training. Use it if you write your own checkpoint files instead of calling
+        Accelerate's `save_state()`.
 
         Args:
             saved: What `checkpoint()` returned. Ranks other than 0 may give None.
@@ -277,7 +279,8 @@ class Methods:
         self.load(functools.partial(folder.read, path), os.path.join(path, folder.FILE))
 
     def finish(self) -> None:
-        """Ends the training with equal weights on all ranks, unless it has ended."""
+        """Ends the training, so that all ranks have the same weights. A second call does
+        nothing."""
         if not self.finished:
             self._leave()
             for method in self.each:

@@ -35,25 +35,29 @@ class Method:
 
     Args:
         name: The method's name. `python3 -m parajoule.torch` lists them.
-        model: The model, on its final device. It may be compiled, or be in DDP or `replicate()`.
+        model: The model, on its final device. It may be compiled, or wrapped by DDP or PyTorch's
+            `replicate()`.
         optimizer: An optimizer, or a list of optimizers that step together, such as Muon and AdamW.
             Only their parameters are trained.
-        sampler: The `Sampler` of the training data. Ranks are then weighted by their samples, and
-            the method's state includes the sampler's.
+        sampler: The `Sampler` of the training data. When gradients are all-reduced, each rank's
+            gradient is then weighted by its number of samples. The sampler's position is saved with
+            the method's state.
         scaler: The `GradScaler` that scales the loss. `step()` calls its `step` and `update`.
-        passes: The number of backward passes in a step or in its closure. Gradients are
-            all-reduced only in the last pass.
+        passes: For gradient accumulation, the number of backward passes per step, whether you run
+            them before `step()` or in its closure. Gradients are all-reduced only in the last pass.
         steps_per_epoch: The length of an epoch, such as `len(loader)`, for the methods that depend
-            on the epoch (docs/pytorch.md). `step()` then needs the loss.
-        epochs: The number of epochs, for the same methods. It needs `steps_per_epoch`.
-        shared_memory: If False, ranks of one machine also communicate through `torch.distributed`.
+            on the epoch (docs/pytorch.md). You must then give the loss to `step()`.
+        epochs: The number of epochs, for the methods that depend on the epoch. If you give it, also
+            give `steps_per_epoch`.
+        shared_memory: If False, ranks on the same machine communicate through `torch.distributed`
+            instead of shared memory.
         ranks_per_node: Treats this many consecutive ranks as a node, so that you can try several
             nodes on one machine.
         across: Divides the ranks into groups. A group trains synchronously, and the method treats it
             as one rank. Give the `DeviceMesh` dimension, or the process group, that holds one rank
             of each group.
-        group_size: Forms such groups of this many consecutive ranks. If the method has an option of
-            this name, it sets that option instead.
+        group_size: An alternative to `across`, which forms groups of this many consecutive ranks.
+            If the method has its own option `group_size`, this argument sets that option instead.
         **options: The method's options, such as `period=8`. `parajoule methods NAME` lists them.
     """
 
@@ -120,20 +124,24 @@ class Method:
 
     @property
     def next_step_is_local(self) -> bool:
-        """Whether the next step waits for no other rank, or with groups for no other group. The
-        answer is the same on all ranks."""
+        """True if this rank will not wait for any other rank in the next step. If the ranks form
+        groups, True means that it will not wait for any other group. The answer is the same on all
+        ranks."""
         return self._training.running.next_is_local()
 
     def step(self, closure: Callable[[], Any] | None = None, *, samples: int | None = None,
              loss: Any = None) -> Any:
-        """Takes one step, in place of `optimizer.step()`. Returns `loss`, or else the closure's.
+        """Takes one step, in place of `optimizer.step()`. Returns `loss` if you give it, and
+        otherwise what the closure returns.
 
         Args:
             closure: A function that computes the gradients and returns the loss. Without it, call
                 `backward()` before the step.
             samples: The size of this rank's batch, by which its gradient is weighted; 0 if it has
-                no batch. If sizes differ and you use no `Sampler`, give it in every step.
-            loss: The batch's mean loss. `steps_per_epoch` needs it, unless the closure returns it.
+                no batch. If the ranks' batch sizes differ and you use no `Sampler`, give `samples`
+                in every step.
+            loss: The batch's mean loss. It is required if you have set `steps_per_epoch`, unless
+                the closure returns the loss.
         """
         if closure is not None and not callable(closure):
             raise TypeError(f"closure is a {type(closure).__name__}, not a function; give a loss "
@@ -170,8 +178,8 @@ class Method:
     @contextlib.contextmanager
     def no_sync(self) -> Iterator[None]:
         """A context manager in which backward passes all-reduce nothing, as in DDP's `no_sync()`.
-        Each rank keeps its own gradients, until the next pass outside the context, or the step,
-        all-reduces them."""
+        Each rank keeps its own gradients until they are all-reduced, either by the next backward
+        pass outside the context or by `step()`."""
         gradients = self._training.gradients
         before, gradients.no_sync = gradients.no_sync, True
         try:
@@ -180,7 +188,8 @@ class Method:
             gradients.no_sync = before
 
     def take_over(self) -> None:
-        """From now on `optimizer.step()` is this method's step, for frameworks that call it."""
+        """From now on, `optimizer.step()` runs `method.step()`. Use this with a framework that
+        calls `optimizer.step()` itself."""
         training = self._training
         training.updates.take_over.begin(self.step, lambda: training.gradients.fresh)
 
@@ -212,8 +221,8 @@ class Method:
 
     @contextlib.contextmanager
     def averaged(self) -> Iterator[None]:
-        """A context manager in which the model has the weights for evaluation, such as the mean of
-        the ranks. All ranks enter it together."""
+        """A context manager in which the model has the weights that you should evaluate, such as
+        the mean of all ranks' weights. All ranks enter it together."""
         training = self._training
         self._waits.pause()
         training.settle()
@@ -246,8 +255,9 @@ class Method:
         """Lets you read or change the gradient before each update from now on.
 
         Args:
-            function: It is called without arguments, when `grad` is the gradient to be applied,
-                but before `clip()` scales it. So it can log the gradient's norm.
+            function: It is called without arguments. At that time, each parameter's `grad` is the
+                gradient that will be applied, not yet clipped by `clip()`. So the function can, for
+                example, log the gradient's norm.
         """
         if not callable(function):
             raise TypeError(f"function is a {type(function).__name__}; give the function itself, "
@@ -275,7 +285,7 @@ class Method:
             self._balancing.resumed(self._meetings.steps)
 
     def checkpoint(self) -> dict[str, Any] | None:
-        """Gathers the state of all ranks, which resumes on any number of ranks. All ranks call it;
-        rank 0 gets the checkpoint, and the others get None."""
+        """Gathers the state of all ranks into one checkpoint, from which you can resume on any
+        number of ranks. All ranks call it; rank 0 gets the checkpoint, and the others get None."""
         self._unfinished.kept = self._unfinished.steps
         return checkpoint.gathered(self._parts, self.averaged)

@@ -41,15 +41,18 @@ class Sampler(torch.utils.data.Sampler):
         batch_size: Samples per rank. The global batch is this times the number of ranks.
         seed: Determines each epoch's order, which does not depend on the number of ranks.
         shuffle: If False, the samples keep the data set's order.
-        drop_last: Leaves out an epoch's last global batch if it is not full. BatchNorm needs that
-            if a rank would get a single sample.
-        speeds: One number per rank. The global batch is divided in proportion to them.
-        load_balancing: Whether the fast ranks of an asynchronous method take batches of slow ones.
-            With "dynamic" they always do, and with "fixed" never. With "auto" they do, unless the
-            sampler finds that the program counts its steps.
-        rank, ranks: This rank and the number of ranks that divide the data; by default those of
-            `torch.distributed`. Give `rank=0, ranks=1` if each rank has its own data set. If they
-            differ from the `Method`'s, the ranks add up their sample counts in each step.
+        drop_last: Leaves out an epoch's last global batch if it is not full. Set it if your model
+            has BatchNorm and that batch would leave a rank with a single sample.
+        speeds: The relative speed of each rank, such as `[3, 1]`. The global batch is divided among
+            the ranks in proportion to their speeds.
+        load_balancing: Whether, with an asynchronous method, fast ranks take over batches from slow
+            ones. With "dynamic" they always do, and with "fixed" never. With "auto" they do, unless
+            the program seems to rely on equal numbers of steps, for example because it calls
+            `len(loader)`.
+        rank, ranks: This rank's index, and the number of ranks among which the data is divided. By
+            default, both come from `torch.distributed`. Give `rank=0, ranks=1` if each rank has its
+            own data set. If the two values differ from the `Method`'s rank and number of ranks, the
+            ranks communicate in each step to add up their sample counts.
     """
 
     def __init__(self, data: Any, batch_size: int, *, seed: int = 0, shuffle: bool = True,
@@ -88,7 +91,8 @@ class Sampler(torch.utils.data.Sampler):
 
     @property
     def epoch(self) -> int:
-        """The current epoch, or between two epochs the next, counted from 0. You may set it."""
+        """The current epoch, counted from 0. Between two epochs, it is the next one. You may set
+        it."""
         return self._tracker.position.epoch
 
     @epoch.setter
@@ -115,7 +119,8 @@ class Sampler(torch.utils.data.Sampler):
         return len(self._shares)
 
     def __iter__(self) -> Iterator[list[int]]:
-        """Yields the indices of each batch that this rank has left in this epoch."""
+        """Yields a list of sample indices for each of this rank's remaining batches in this
+        epoch."""
         if len(self._data) != self._count:
             raise RuntimeError(f"the data set has {len(self._data)} samples now, but the sampler "
                                f"draws from the {self._count} that it had at first; make a new "
@@ -170,7 +175,8 @@ class Sampler(torch.utils.data.Sampler):
         """Returns a `DataLoader` of these batches.
 
         Args:
-            **options: Its arguments, such as `num_workers=4`; not `drop_last` or `in_order=False`.
+            **options: Arguments for the `DataLoader`, such as `num_workers=4`. `drop_last=True` and
+                `in_order=False` are not allowed.
         """
         if not options.get("in_order", True):
             raise ValueError("in_order is False, but the sampler counts batches in their order")
@@ -179,9 +185,9 @@ class Sampler(torch.utils.data.Sampler):
         return _Loader(self._data, batch_sampler=self, **options)
 
     def advance(self) -> None:
-        """Reports that the training loop has received its next batch. Your own `DataLoader` needs
-        this call for each batch. If you call it while you use `loader()`, the sampler counts your
-        calls instead of the batches that it has handed out."""
+        """Reports that the training loop has received its next batch. If you build your own
+        `DataLoader`, you must call this for each batch. With `loader()` the call is optional. If
+        you make it, the sampler counts your calls instead of the batches that it has handed out."""
         self._tracker.advance()
 
     def end_epoch(self) -> None:
@@ -189,15 +195,16 @@ class Sampler(torch.utils.data.Sampler):
         self._tracker.end_epoch()
 
     def samples_of_step(self) -> tuple[int, int]:
-        """Returns how many samples this rank and all ranks had in the `Method`'s last step, or
-        without a `Method` since the last call."""
+        """Returns two numbers: this rank's samples in the `Method`'s last step, and the sum over
+        all ranks. Without a `Method`, it counts the samples since your previous call."""
         own, of_all = self._tracker.samples_of_step()
         if of_all == 0:
             raise RuntimeError(NO_BATCH)
         return own, of_all
 
     def state_dict(self) -> dict[str, Any]:
-        """Returns the position after the last step, which is the same on all ranks."""
+        """Returns the sampler's position in the data after the latest step. The position is the
+        same on all ranks."""
         if self._foreign and not self._tracker.moved:
             raise RuntimeError("nobody has told the sampler which batches were taken; loop over "
                                "sampler.loader(), or call sampler.advance() for each batch")
@@ -211,7 +218,8 @@ class Sampler(torch.utils.data.Sampler):
         """Continues from a saved position. Call it before the loop.
 
         Args:
-            state: What `state_dict()` returned, with any number of ranks, batch size or speeds.
+            state: What `state_dict()` returned. The number of ranks, the batch size and `speeds`
+                may have changed since then.
         """
         if not isinstance(state, dict) or not any(name in state for name in _FIELDS):
             raise ValueError("the state is not from sampler.state_dict()")

@@ -1,4 +1,4 @@
-"""A method for the Trainer of Transformers.
+"""Parajoule's training methods for the Trainer of Transformers.
 
     attach(trainer, name, **options)
     trainer.train()
@@ -18,8 +18,8 @@ __all__ = ["attach"]
 
 
 def attach(trainer: Any, name: str, **options: Any) -> None:
-    """From now on, `trainer.train()` trains with a method. Evaluations and checkpoints have the
-    averaged weights, and `resume_from_checkpoint` resumes the method.
+    """From now on, `trainer.train()` trains with the method `name`. Evaluations and checkpoints use
+    the weights of `Method.averaged`, and `resume_from_checkpoint` also restores the method's state.
 
     Args:
         trainer: A `Trainer` of Transformers or TRL.

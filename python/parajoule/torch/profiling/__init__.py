@@ -22,7 +22,7 @@ from parajoule.torch.profiling.step import Step
 
 def profile(model: torch.nn.Module, batch: Any, path: str | os.PathLike[str] = "profile.toml",
             loss: Callable[..., torch.Tensor] | None = None, *, repeats: int = 3) -> None:
-    """Measures the costs of a model's layers for `parajoule simulate`, and leaves it as it was.
+    """Measures the costs of a model's layers for `parajoule simulate`. The model is left unchanged.
 
     Args:
         model: The model, on the CPU or one CUDA device. It must fit there with its gradients and the
@@ -30,11 +30,12 @@ def profile(model: torch.nn.Module, batch: Any, path: str | os.PathLike[str] = "
             are then counted instead of timed.
         batch: One rank's batch: a tensor, or a tuple or mapping of the model's arguments, with the
             samples along the first dimension.
-        path: The file to write. It replaces only an earlier profile.
-        loss: A function that takes the output, or the output and a target. The target is the last
-            item of the tuple `batch`. The default takes the output's `.loss`, or the mean of a
-            tensor.
-        repeats: The number of passes. Each time in the profile is their median.
+        path: The file to write. An existing file is overwritten only if it is a profile or empty.
+        loss: A function that computes the loss from the model's output, or from the output and a
+            target. The target is the last item of the tuple `batch`. By default, the loss is the
+            output's `.loss`, or its mean if the output is a tensor.
+        repeats: How often the forward and backward pass are timed. The profile stores the median
+            times.
     """
     file = pathlib.Path(path)
     if file.is_dir() or not file.parent.is_dir():
