@@ -18,12 +18,13 @@ Recipe study() {
   return {
       .name = "study",
       .summary =
-          "as in Huber et al.: warm-up once an epoch, plateau schedule, weight decay "
+          "as in Huber et al.: a warm-up that raises the rate after each epoch, plateau schedule, "
+          "weight decay "
           "on all parameters, random augmentation in validation too, evaluation of the whole "
           "training set after every epoch",
       .source =
           "P. Huber et al., Energy Consumption in Parallel Neural Network Training, "
-          "arXiv:2508.07706; read from the authors' training code.",
+          "arXiv:2508.07706; the settings are from the authors' code.",
       .presets = {{"", "epochs", "100"},
                   {"", "learning_rate", "0.1"},
                   {"", "reference_batch_size", "256"},
@@ -50,7 +51,8 @@ Recipe goyal() {
   return {
       .name = "goyal",
       .summary =
-          "ImageNet in one hour: warm-up at every iteration, learning rate divided by ten at given "
+          "ImageNet in one hour: a warm-up that raises the rate in every step, learning rate "
+          "divided by ten at given "
           "epochs, no weight decay on biases and normalisation, residual blocks that start as the "
           "identity, small initial weights in the last layer, Nesterov momentum",
       .source =
