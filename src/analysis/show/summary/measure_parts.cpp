@@ -246,17 +246,17 @@ std::vector<Converted> amounts_of(const run::Job& job) {
 }
 
 std::vector<std::string> converted(const run::Run& run) {
-  const WholeNodes wholes = whole_nodes_of(run.accounts());
-  // The meters of some nodes would give a bill that is too low.
-  const bool has_bill = wholes.metered > 0 && wholes.metered == run.nodes.size() && !run.sample;
   std::vector<std::string> lines;
-  for (const Conversion& conversion : wanted(run.conversions)) {
-    lines.push_back(
-        fmt::format("{}: {}", conversion.title, amounts_text(run.whole.totals, conversion)));
-    if (has_bill)
-      lines.push_back(fmt::format("{}, whole nodes: {}", conversion.title,
-                                  amounts_text(wholes.totals, conversion)));
-  }
+  const auto add_lines = [&](const energy::Totals& totals, std::string_view scope) {
+    for (const Conversion& conversion : wanted(run.conversions))
+      lines.push_back(
+          fmt::format("{}{}: {}", conversion.title, scope, amounts_text(totals, conversion)));
+  };
+  add_lines(run.whole.totals, "");
+  // The meters of only some nodes would give a bill that is too low.
+  const WholeNodes wholes = whole_nodes_of(run.accounts());
+  if (wholes.metered > 0 && wholes.metered == run.nodes.size() && !run.sample)
+    add_lines(wholes.totals, ", whole nodes");
   return lines;
 }
 

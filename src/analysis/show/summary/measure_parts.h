@@ -36,8 +36,8 @@ std::vector<Converted> amounts_of(const run::Run& run);
 /// The same for all records of a job.
 std::vector<Converted> amounts_of(const run::Job& job);
 
-/// One line for each conversion that was asked for, labels apart, and one more if all nodes have a
-/// meter of the whole node.
+/// One line for each conversion that was asked for, labels apart, and then the same for whole nodes
+/// if all have such a meter.
 std::vector<std::string> converted(const run::Run& run);
 
 }  // namespace parajoule::summary
