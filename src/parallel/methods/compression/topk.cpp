@@ -169,7 +169,7 @@ Compression topk_entry() {
                   flag("masking", "true",
                        "set the correction's momentum to zero for each value that was sent"),
                   number("clip_norm", "0",
-                         "each rank clips its contribution to the mean gradient to this norm / "
+                         "each rank's share of the mean gradient is clipped at this norm / "
                          "sqrt(ranks); 0: off",
                          0),
                   whole("warmup_steps", "0",

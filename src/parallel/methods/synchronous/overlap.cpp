@@ -49,7 +49,7 @@ std::vector<Overlap> made_overlaps() {
                     .least = 1}}},
       {.name = "lazy",
        .summary =
-           "gradients are summed whenever those not yet sent exceed a threshold (GradientFlow)",
+           "gradients are summed whenever the waiting ones exceed a size in bytes (GradientFlow)",
        .paper = "arXiv:1902.06855",
        .options = {{.name = "threshold_bytes",
                     .kind = Option::Kind::whole,
