@@ -17,7 +17,7 @@ from marks_test import NAP, Case, Slow, recorded, train  # the recorder comes be
 # isort: split
 import torch
 import torch.utils.checkpoint
-from parajoule.phases import copies, marks, padding, steps
+from parajoule.phases import copies, identity, marks, padding, steps
 from parajoule.phases.counting import BatchCounter
 from torch import nn
 from torch.utils.data import DataLoader, default_collate
@@ -168,6 +168,16 @@ class Frozen(Case):
             train([torch.ones(5, 4)] * 2, model.append(nn.Linear(4, 1)))
 
         self.check(program, [8, 8, 6, 6, 5, 5])
+
+    def test_a_new_optimizer_at_the_address_of_a_freed_one_is_another_optimizer(self):
+        addresses, numbers = set(), set()
+        for _ in range(100):
+            optimizer = torch.optim.SGD([torch.ones(1, requires_grad=True)], 0.1)
+            addresses.add(id(optimizer))
+            numbers.update(identity.serial_number(optimizer) for _ in range(2))
+            del optimizer
+        self.assertLess(len(addresses), 100)
+        self.assertEqual(len(numbers), 100)
 
     def test_networks_that_are_frozen_in_turn_remain_models(self):
         def program():

@@ -150,6 +150,14 @@ class CourseTest(unittest.TestCase):
                    update=6 * UPDATE + 3 * SPARE)  # with the time between the two optimizers
         self.assertEqual(self.loop.samples(), [64] * 3)
 
+    def test_an_optimizer_that_was_replaced_may_return(self) -> None:
+        for optimizer, rows in (1, 8), (2, 6), (1, 5), (2, 3):
+            for _ in range(2):
+                self.loop.call(rows, 0)
+                self.loop.backward()
+                self.loop.update(optimizer)
+        self.assertEqual(self.loop.samples(), [8, 8, 6, 6, 5, 5, 3, 3])
+
     def test_a_step_whose_batches_are_of_two_epochs(self) -> None:
         for number in range(12):
             if number % 4 == 0:

@@ -22,6 +22,7 @@ from .communication import Communication
 from .counting import is_ready_batch
 from .course import Course
 from .guard import tolerated
+from .identity import serial_number
 from .models import Models
 from .recorder import ANY_THREAD, Recorder
 from .stacks import module_of
@@ -180,7 +181,7 @@ def _attach_loader(torch: Any, recorder: Recorder, models: Models) -> None:
         own = vars(self)
         way = Pass(torch.is_grad_enabled(), own.get("num_workers"),
                    bool(own.get("persistent_workers")))
-        way.dataset = id(own.get("dataset"))
+        way.dataset = serial_number(own.get("dataset"))
         way.starts_workers = bool(way.workers) and own.get("_iterator") is None
         if way.starts_workers:
             with tolerated:  # The process may have no memory to map.
@@ -324,7 +325,7 @@ def _begin_update(recorder: Recorder, kind: str, _optimizer: Any) -> None:
 def _end_update(recorder: Recorder, optimizer: Any) -> None:
     now = monotonic()
     recorder.gradients.cut()
-    recorder.add((now, get_ident(), Course.updated, id(optimizer)))
+    recorder.add((now, get_ident(), Course.updated, serial_number(optimizer)))
     if now > recorder.due:
         recorder.hand_on()
 

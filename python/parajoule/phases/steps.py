@@ -38,7 +38,7 @@ class Pass:
                  is_persistent: bool = False) -> None:
         self.gradients = gradients  # were enabled where it began
         self.workers, self.is_persistent = workers, is_persistent  # the loader's settings
-        self.dataset = 0  # its id
+        self.dataset = 0  # its serial number
         self.starts_workers = False
         self.first_load = 0.0  # seconds that such a worker took for its first batch
         self.first_fetch: Any = None  # memory in which it notes them

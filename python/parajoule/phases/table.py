@@ -57,7 +57,7 @@ class Mark:
         self.follows_graph = False  # What the program computed just before it got a gradient.
         self.inputs = self.returned = 0  # rows that were kept, and those seen again in training
         self.repeats: bool | None = None  # Later steps give it the inputs of its first one.
-        self.datasets: set[int] = set()  # a few ids of those that the loader read
+        self.datasets: set[int] = set()  # a few serial numbers of those that the loader read
         self.layers: dict[str, float] = {}  # seconds in the calls that were timed, by class
         self.within: dict[str, Mark] = {}  # by kind: the marks that have no stack of their own
 

@@ -43,7 +43,8 @@ class Updates:
                     self._published = None
                 for each in ended:
                     self._steps.write(each)
-            self._earlier, self._updated, self._apart = self._updated, {optimizer}, {}
+            self._earlier = {*self._apart} if optimizer in self._apart else self._updated
+            self._updated, self._apart = {optimizer}, {}
             self.batches, self._step = 0, step
             return True
         last = self._step
