@@ -150,8 +150,8 @@ std::string each_device(const run::Run& run, const TextOptions& options) {
 }  // namespace
 
 const std::string_view uncertainty_defined =
-    "half of a 95 % interval; for modelled energy only an assumed range, which real processors "
-    "often exceed. `repeats` (counter steps, times of reading, noise) is random and "
+    "half of a 95 % interval; for modelled energy only an assumed range, which a real processor "
+    "may exceed. `repeats` (counter steps, times of reading, noise) is random and "
     "averages out. `bias` is a systematic error of the sensor type or the model; repeating runs "
     "does not reduce it.";
 
