@@ -156,6 +156,7 @@ class CourseTest(unittest.TestCase):
                 self.loop.call(rows, 0)
                 self.loop.backward()
                 self.loop.update(optimizer)
+        self.loop.told()
         self.assertEqual(self.loop.samples(), [8, 8, 6, 6, 5, 5, 3, 3])
 
     def test_a_step_whose_batches_are_of_two_epochs(self) -> None:
