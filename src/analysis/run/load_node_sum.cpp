@@ -7,6 +7,7 @@
 #include "metering/saver/record.h"
 #include "metering/store/binary_code.h"
 #include "metering/store/contents.h"
+#include "metering/store/tables.h"
 
 namespace parajoule::run {
 

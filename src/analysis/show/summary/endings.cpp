@@ -13,6 +13,7 @@
 #include "analysis/run/saving_claim.h"
 #include "analysis/run/wording.h"
 #include "analysis/show/summary/attempts.h"
+#include "analysis/show/summary/energy_text.h"
 #include "analysis/show/summary/many_nodes.h"
 #include "analysis/show/summary/measure_parts.h"
 #include "analysis/show/summary/quality.h"
