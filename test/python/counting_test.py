@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import math
 import random
+import sys
 import types
 import unittest
 import weakref
@@ -178,6 +179,14 @@ class Frozen(Case):
             del optimizer
         self.assertLess(len(addresses), 100)
         self.assertEqual(len(numbers), 100)
+
+    def test_freeing_a_known_object_runs_no_python_code_that_could_swallow_an_interrupt(self):
+        model, known, calls = nn.Linear(1, 1), {}, []
+        known[id(model)] = identity.forgetting_reference(model, known)
+        sys.setprofile(lambda frame, event, _: event == "call" and calls.append(frame.f_code))
+        del model
+        sys.setprofile(None)
+        self.assertEqual((known, calls), ({}, []))
 
     def test_networks_that_are_frozen_in_turn_remain_models(self):
         def program():

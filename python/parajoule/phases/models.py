@@ -9,7 +9,6 @@ from __future__ import annotations
 import ctypes
 import functools
 import os
-import weakref
 from threading import get_ident
 from time import monotonic
 from typing import Any, Callable, Iterator, NamedTuple
@@ -19,6 +18,7 @@ from .counting import Batch, Lookups, are_alike, entries_in, holds_indices, may_
 from .course import Course
 from .flops import Uses
 from .guard import tolerated
+from .identity import forgetting_reference
 from .layers import is_replica
 from .padding import Padding
 from .recorder import ANY_THREAD, Recorder
@@ -293,7 +293,7 @@ class Models:
         with tolerated:  # A module that is not initialised is the program's matter.
             has_weights = self._weight(module) is not None
             sequence_first = has_weights and any(map(self._is_sequence_first, module.modules()))
-        reference = weakref.ref(module, lambda _: self._known.pop(key, None))
+        reference = forgetting_reference(module, self._known)
         known = self._known[key] = _Module(reference, has_weights, sequence_first)
         own = vars(module)
         scatters = isinstance(module, self._torch.nn.DataParallel) and own.get("dim") in (0, 1)

@@ -5,11 +5,11 @@ from __future__ import annotations
 import inspect
 import re
 import sys
-import weakref
 from collections import Counter
 from typing import Any
 
 from .guard import tolerated
+from .identity import forgetting_reference
 from .layers import is_attention
 
 _NOT_FOR_WORDS = re.compile(r"(^|_)(pos|position\w*|type|segment|seg|relative|wpe)(_|$)")
@@ -86,6 +86,5 @@ def tables_of(model: Any) -> Tables:
         return _OF_UNKNOWN_MODEL
     key = id(model)
     if key not in _known:
-        forget = _known.pop  # The module's names may be gone when Python exits.
-        _known[key] = weakref.ref(model, lambda _: forget(key, None)), Tables(model)
+        _known[key] = forgetting_reference(model, _known), Tables(model)
     return _known[key][1]
