@@ -6,6 +6,8 @@ set(system archive_views.cpp descriptor.cpp detach.cpp host_list.cpp hub.cpp iso
   find_files.cpp process.cpp secrets.cpp setting_texts.cpp shared_library.cpp upgrade_settings.cpp)
 set_source_files_properties(${system} toml_library.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 set_property(SOURCE packaged.cpp PROPERTY COMPILE_DEFINITIONS "PARAJOULE_CONDA=\"${PARAJOULE_CONDA}\"")
+# clang refuses to clone a function that a neighbour in the unity build has called before.
+set_source_files_properties(loops.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 part(base SEQUENTIAL
   FILES archive.cpp encoding.cpp environment.cpp error.cpp file_kind.cpp
     nearest.cpp option_text.cpp plain_file.cpp settings.cpp shell.cpp text.cpp ${toml} utf8.cpp
