@@ -14,13 +14,14 @@ elsewhere.toml lists the examples that are left out.
 
 With --system, every command runs in a clone on a minimal Debian, such as trixie; BUILD gives only the
 simulated GPUs. That needs root. Otherwise BUILD and the Python that runs this file take the place of
-the commands that install and build.
+a guide's commands that install and build.
 """
 
 import argparse
 import contextlib
 import re
 import shutil
+import subprocess
 import tempfile
 from pathlib import Path
 
@@ -123,6 +124,7 @@ def main():
                                    is_isolated=not is_guide(page))) as scene):
         scene.enter()
         if not is_guide(page):
+            subprocess.run(["bash", "-ec", scene_of(page).get("downloads", "")], check=True)
             scene.equip(has_gpus=scene_of(page).get("gpus", False))
             play(scene, scene_of(page).get("setup", ""), "")
         for example in examples_of(page):

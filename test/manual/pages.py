@@ -54,7 +54,7 @@ def would_run(example, page):
     lines = scene_of(page).get("examples", {}).get(beginning_of(example, page))
     if example.kind == "text":
         return not any(map(COMMAND.match, example.text.splitlines()))
-    if example.kind == "command" and example.text.startswith(INSTALLING):
+    if example.kind == "command" and example.text.startswith(INSTALLING) and lines is None:
         return is_guide(page)
     if lines is None:
         return example.kind in ("command", "python", "indented") or example.text.startswith("--- ")

@@ -20,7 +20,7 @@ from page_examples import ROOT
 sys.path.append(str(ROOT / "test"))
 
 STATUS = "the command's status is "
-# A finished build takes the place of these commands.
+# In a guide, a finished build takes the place of these commands.
 INSTALLING = ("sudo apt-get ", "python3 -m venv ", "pip install ", "./quickstart", "./check")
 # two_hosts.sh starts this on each host, through mpirun, of which the command must see nothing.
 ON_A_HOST = """
@@ -46,6 +46,7 @@ class Scene:
         An isolated shell has its own mounts, and a network with only loopback.
         """
         self.build, self.is_bare, self.printed = build, bool(suite), ""
+        self.runs_installers = self.is_bare or is_isolated
         shell = ["unshare", "--mount", "--net", "bash"] if is_isolated else ["bash"]
         self.root = folder if suite else Path("/")
         self.shell = subprocess.Popen(
@@ -98,7 +99,7 @@ class Scene:
 
     def run(self, command: str) -> str:
         if command.startswith(INSTALLING):
-            return self.execute(command if self.is_bare else "echo not run: the build takes its place")
+            return self.execute(command if self.runs_installers else "echo not run: the build takes its place")
         if command.startswith("parajoule sweep examples/scaling_resnet50.toml"):
             prepare_study(shrink="--dry-run" not in command)
             command = f'PATH="$PWD/slurm:$PATH" {command}'

@@ -131,6 +131,14 @@ def on_stand_in(ranks, body):
     importlib.import_module("standin").run(ranks, body)
 
 
+def written_program():
+    """Runs the first of the ranks. Their number follows FILE, and then the words of `simulate`."""
+    sys.path.append(str(ROOT / "test/gpu"))
+    import written
+    assert f"# The layout for {sys.argv[3]} " in CODE
+    print(written.run(written.plan_of(sys.argv[4:]), CODE).output)
+
+
 def gpu_for_each_rank():
     def body(_):
         names = example(torch=torch, os=os, Method=Method, model=nn.Linear(4, 4))

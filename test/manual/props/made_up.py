@@ -92,6 +92,14 @@ def tokens(name):
     random.integers(256, size=2000, dtype="uint16").tofile(name)
 
 
+def rapl(folder):
+    zone = Path(folder)
+    zone.mkdir(parents=True)
+    for name, text in {"name": "package-0", "max_energy_range_uj": "262143328850", "energy_uj": "1000"}.items():
+        (zone / name).write_text(f"{text}\n")
+    (zone / "energy_uj").chmod(0o400)
+
+
 def table(name, titles, row, seconds, rows):
     """Its times have that distance, and begin three rows before now. `row` formats `time` and `number`."""
     now, distance = datetime.datetime.now(datetime.UTC).replace(microsecond=0), datetime.timedelta(seconds=int(seconds))

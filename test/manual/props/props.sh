@@ -16,6 +16,21 @@ made_up() { python3 "$props/made_up.py" "$@"; }
 fragment() { python3 "$props/fragments.py" "$@"; }
 fragment_on_gpus() { LD_PRELOAD=$build/test/standin/libcuda.so.1 fragment "$@"; }
 
+# unpack: the programs of the downloaded Debian packages are on PATH from now on.
+unpack() {
+  local package
+  for package in *.deb; do dpkg-deb --extract "$package" .packages || return; done
+  PATH=$PWD/.packages/usr/bin:$PWD/.packages/bin:$PATH
+}
+
+# new_environment: Python has no packages from now on, and pip finds the downloaded ones.
+new_environment() {
+  python3 -m venv .venv && export PATH=$PWD/.venv/bin:$PATH PIP_NO_INDEX=1 PIP_FIND_LINKS=$PWD/.wheels
+}
+
+# as_nobody COMMAND...: runs it without privileges.
+as_nobody() { setpriv --reuid=nobody --regid=nogroup --clear-groups "$@"; }
+
 # program: the reader's own train.py.
 program() { cp "$props/train.py" .; }
 
