@@ -1,6 +1,7 @@
 """Finds the examples on the pages for users, and what scenes.toml says about each.
 
-As a program, it lists the pages that have examples to run.
+    page_examples.py                    lists the pages that have examples to run
+    page_examples.py PAGE BEGINNING     prints the one example of that page that begins so, for another test to run
 """
 
 from __future__ import annotations
@@ -8,6 +9,7 @@ from __future__ import annotations
 import functools
 import re
 import subprocess
+import sys
 import tomllib
 from collections.abc import Iterator
 from pathlib import Path
@@ -96,6 +98,9 @@ def is_elsewhere(example: Example, page: Path) -> bool:
     return any(ROOT / entry["page"] == page and example.text.startswith(tuple(entry["begin"])) for entry in ELSEWHERE)
 
 
-if __name__ == "__main__":
+if __name__ == "__main__" and len(sys.argv) > 1:
+    [wanted] = (each.text for each in examples_of(ROOT / sys.argv[1]) if each.text.startswith(sys.argv[2]))
+    print(wanted)
+elif __name__ == "__main__":
     print(*(page.relative_to(ROOT) for page in pages_for_users()
             if any(each.kind != "text" and not is_elsewhere(each, page) for each in examples_of(page))), sep="\n")
