@@ -6,6 +6,7 @@ The programs are real, and compared with what they have slept.
 """
 
 import contextlib
+import functools
 import gc
 import os
 import pickle
@@ -78,6 +79,23 @@ class Names(unittest.TestCase):
             times = with_rollouts(learns)
             self.assertGreaterEqual(times[phase], 24 * NAP)
             self.assertNotIn(other, times)
+
+    def test_a_decorated_evaluation_is_one_even_if_the_training_gets_its_inputs(self):
+        def evaluate(model, inputs):
+            model(inputs)
+
+        def program(decorated):
+            model = Slow(4, 1)
+            optimizer = torch.optim.SGD(model.parameters(), 0.1)
+            for inputs in torch.randn(3, 8, 4):
+                decorated(model, inputs)
+                model(inputs).sum().backward()
+                optimizer.step()
+
+        for decorator in (torch.no_grad(), torch.inference_mode()):
+            times = recorded(functools.partial(program, decorator(evaluate))).times
+            self.assertGreaterEqual(times["evaluation"], 2 * NAP)
+            self.assertNotIn("inference", times)
 
     def test_a_prompt_returns_within_a_longer_row(self):
         def batches(model):

@@ -65,6 +65,13 @@ class Calls(Case):
             self.check(series(name, **FEEDS), every=1, evaluation=3)
             self.assertEqual(self.evidence("evaluation"), {"monitors"})
 
+    def test_a_decorator_hides_no_name(self):
+        for decorators in ("no_grad:9:torch/utils/_contextlib.py", "wrapper:2 wrapped_fn:4:lightning/rank.py"):
+            self.check(series(f"{decorators} validate", **FEEDS), evaluation=3)
+            for function, phases in (("evaluate", {"evaluation": 2}), ("get_batch", {"data_wait": 2}), ("log", {})):
+                self.check(lambda loop, stack=f"main:20 {decorators} {function}:3": loop.run(stack, 2), **phases)
+            self.assertEqual(self.evidence("other train.py:20"), {"monitors"})
+
     def test_calls_whose_inputs_return_feed_the_training(self):
         self.check(series("play", **FEEDS), inference=3)
 
@@ -227,6 +234,20 @@ class Gaps(Case):
         self.check(lambda loop: (series("validate")(loop), loop.run("main:22 plot:1", 9)), evaluation=3)
         self.assertLessEqual({"other train.py:22:main 3 monitors", "backward train.py:12:main 13 -",
                               "evaluation train.py:20:main 3 monitors"}, {*self.loop.facts("site.")})
+
+    def test_a_rare_line_counts_once_however_many_collectives_it_calls(self):
+        def gather(loop):
+            for seconds in (0.001, 0.01, 0.1, 0.2) * 5:
+                loop.lasting(kinds.WAIT, seconds, "main:20 gather:2")
+                loop.run("main:20 gather:3", seconds)
+
+        self.check(gather, exposed_communication=1.555)
+        self.assertLessEqual({"exposed_communication train.py:20:main 3 -", "other train.py:20:main 0 -"},
+                             {*self.loop.facts("site.")})
+
+    def test_samples_cannot_tell_that_a_short_line_is_rare(self):
+        self.check(lambda loop: loop.run("main:20 get_batch:1", 0.05), data_wait=0.05)
+        self.assertIn("data_wait train.py:20:main 0 own_loader", self.loop.facts("site."))
 
 
 class Shares(Case):

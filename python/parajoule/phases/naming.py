@@ -32,6 +32,8 @@ not contain the training. The first of these rules that holds names the time:
 14. The time from a backward pass to the update is update.
 15. The rest lies between steps.
 
+The function that a site calls is found behind its decorators.
+
 A new rule must mend two of the programs in test/python/recordings, and break none.
 """
 
@@ -42,7 +44,7 @@ import re
 
 from . import table as kinds
 from .path import Path, Site
-from .table import BACKWARD, CALLS, FORWARD, LOADER, SAVE, STEPS, UPDATE, WAIT, Mark, Row, Stack
+from .table import BACKWARD, CALLS, FORWARD, LOADER, SAVE, STEPS, UPDATE, WAIT, Frame, Mark, Row, Stack
 
 INFERENCE, EVALUATION, OTHER = "inference", "evaluation", "other"
 LEAST_RETURNED = 0.2  # of the inputs; the openings of a game return by chance
@@ -51,6 +53,7 @@ _SAVES = r"save_(checkpoint|ckpt|file|model|pretrained|state|weights)|state_dict
 _LOGS = (r"log(?!_(prob|softmax|lik))|logg(er|ing)|print|report|[a-z]*plot[a-z]*|visuali[sz]e|tqdm"
          r"|wandb|mlflow|tensorboard")
 _LOADS = r"(get|next|load|fetch|read|sample)_(\w+_)?batch|_next_"
+_WRAPS = re.compile(r"wrap|decorate|^(inner|_fn|_use_grad)$")
 
 
 @functools.lru_cache(maxsize=8192)
@@ -58,6 +61,17 @@ def _says(words: str, name: str) -> bool:
     """Whether a name such as `EvalCallback.on_step` has one of the words."""
     plain = re.sub(r"(?<=[a-z])(?=[A-Z])|\W", "_", name).lower()
     return bool(re.search(f"(^|_)({words})(_|$)", plain))
+
+
+def is_decorator(frame: Frame) -> bool:
+    """Newer versions of PyTorch name a wrapper after its decorator, such as `no_grad`."""
+    return frame.file == "torch/utils/_contextlib.py" or bool(_WRAPS.search(frame.function))
+
+
+def _callee(called: Stack) -> Stack:
+    """Returns the frames up to the first one that belongs to no decorator."""
+    last = next((place for place, frame in enumerate(called) if not is_decorator(frame)), len(called))
+    return called[:last + 1]
 
 
 class Naming:
@@ -70,7 +84,7 @@ class Naming:
         # The names of these functions say nothing: `train_and_evaluate` does both.
         self._trainers = {frame[:2] for mark in updates or passes for frame in mark.stack}
         # A test may attack or adapt a model with gradients, without training it.
-        self._tests = {frame[:2] for mark in passes if not self._is_usual(mark.steps)
+        self._tests = {frame[:2] for mark in passes if not self.is_usual(mark.steps)
                        for frame in mark.stack if self._is_named((frame,))}
         self._training = set(filter(self._trains, marks))
         self._datasets = {each for mark in marks if mark.is_trained for each in mark.datasets}
@@ -96,7 +110,7 @@ class Naming:
         # Around a loop whose pauses recur, a further one may repeat the whole training.
         self._loop_depth = min(
             (site.depth for site in self.path.sites.values() if site.recurs and site.marks
-             and not self._is_usual(max(mark.steps for mark in site.marks))), default=0)
+             and not self.is_usual(max(mark.steps for mark in site.marks))), default=0)
         self._marks_in_loop = self._training | {
             mark for site in self.path.sites.values() for mark in site.marks
             if site.recurs or self._would_recur(site) and (mark.last_step > 0 or mark.is_trained)}
@@ -134,12 +148,12 @@ class Naming:
             return purpose
         if mark:  # rules 2 and 10
             return mark.phase()
-        called = [frame for frame in stack[site.depth + 1:] if not frame.file.startswith("tqdm/")]
-        if any(frame.is_generator or _says(_LOADS, frame.function) for frame in called[:1]) or any(
+        called = tuple(frame for frame in stack[site.depth + 1:] if not frame.file.startswith("tqdm/"))
+        if any(frame.is_generator or _says(_LOADS, frame.function) for frame in _callee(called)) or any(
                 frame.is_library and _says("queues?_py_.*get", frame.file + "/" + frame.function)
                 for frame in called):  # rule 10
             return LOADER
-        is_rare = not self._is_usual(max(site.runs, row.span.runs))
+        is_rare = not self.is_usual(max(site.runs, row.span.runs))
         if stack and (is_rare and row.span.is_long and row.span.step or self.logs(stack)):
             return OTHER  # rule 11
         if any(frame.function.endswith("zero_grad") for frame in called):  # rule 12
@@ -162,7 +176,7 @@ class Naming:
     def logs(self, stack: Stack) -> bool:
         """Whether the site calls a function or a library that is named after logging."""
         called = stack[self.site(stack).depth + 1:]
-        return any(_says(_LOGS, frame.function) for frame in called[:1]) or any(
+        return any(_says(_LOGS, frame.function) for frame in _callee(called)) or any(
             frame.is_library and _says(_LOGS, frame.file) for frame in called)
 
     def only_monitors(self, stack: Stack) -> bool:
@@ -180,7 +194,8 @@ class Naming:
     def _would_recur(self, site: Site) -> bool:
         return site.is_inside_loop and site.depth >= self._loop_depth
 
-    def _is_usual(self, steps: int) -> bool:
+    def is_usual(self, steps: int) -> bool:
+        """Whether so many steps are most of them."""
         return 2 * steps > self._table.steps
 
     def _is_named(self, stack: Stack) -> bool:
@@ -195,20 +210,21 @@ class Naming:
             return any(frame.function.endswith("forward") and "checkpoint" in frame.file
                        for frame in mark.stack) and not self._is_named(mark.stack)
         if mark.kind == kinds.GRADIENT or mark.is_differentiated and not mark.is_trained:
-            return self._is_usual(mark.steps)
+            return self.is_usual(mark.steps)
         if mark.kind in CALLS and mark.is_trained or mark.kind == BACKWARD:
             return self._tests.isdisjoint(frame[:2] for frame in mark.stack)
         return mark.kind in (*STEPS, kinds.REPLAY)
 
     def _purpose_of_call(self, mark: Mark) -> str:
         site = self.site(mark.stack)
-        if self._is_named(mark.stack[:site.depth + 2]) or not self._feeds(site) and (
+        to_callee = mark.stack[:site.depth + 1] + _callee(mark.stack[site.depth + 1:])
+        if self._is_named(to_callee) or not self._feeds(site) and (
                 self._is_named(mark.stack) or self._reads_other_batches(site)):
             return EVALUATION  # rule 5
         if mark.kind == kinds.CALL_IN_EVAL_MODE and site.is_last and any(
                 each.repeats for each in site.marks):
             return EVALUATION  # rule 6
-        if self._feeds(site) or self._is_usual(mark.steps) or mark.last_step == 0:
+        if self._feeds(site) or self.is_usual(mark.steps) or mark.last_step == 0:
             return INFERENCE  # rule 7
         return EVALUATION  # rule 8
 
@@ -232,9 +248,9 @@ class Naming:
         of_site = [self._purposes[each] for each in site.marks if each in self._purposes]
         if of_site:
             return EVALUATION if mark and EVALUATION in of_site else None
-        callee = stack if mark else stack[site.depth + 1:site.depth + 2]
+        callee = stack if mark else _callee(stack[site.depth + 1:])
         if (self._is_named(callee) and not self.logs(stack) or self._reads_other_batches(site)) and (
-                not self._is_usual(max([each.steps for each in site.marks] or [site.runs]))):
+                not self.is_usual(max([each.steps for each in site.marks] or [site.runs]))):
             return EVALUATION
         return None
 

@@ -14,13 +14,12 @@ from typing import Any
 from urllib.parse import quote
 
 from . import table as kinds
-from .naming import EVALUATION, OTHER, Naming
-from .table import FORWARD, Frame, Row, Stack, Table
+from .naming import EVALUATION, OTHER, Naming, is_decorator
+from .table import FORWARD, Frame, Mark, Row, Span, Stack, Table
 
 MOST_FRAMES = 8  # of a stack; of a deeper one, those in the middle are left out
 TOLD = {"stack": 64, "site": 24, "module": 6}  # the heaviest
 LONGEST_NAME = 80  # characters
-_WRAPS = re.compile(r"wrap|decorate|call_impl$|^(inner|_fn|_use_grad)$")
 
 
 def text(name: str) -> str:
@@ -38,6 +37,10 @@ def frame_text(frame: Frame) -> str:
     return f"{text(frame.file)}:{frame.line}:{text(name)}"
 
 
+def _only_passes_on(frame: Frame) -> bool:
+    return is_decorator(frame) or frame.file == "contextlib.py" or frame.function.endswith("call_impl")
+
+
 def _shown(stack: Stack, depth: int) -> Stack:
     """Where a library runs the loop and calls no code of the user, its own frames stand for that."""
     is_all_library = all(frame.is_library for frame in stack[depth:])
@@ -46,9 +49,9 @@ def _shown(stack: Stack, depth: int) -> Stack:
         if not frame.is_library or is_all_library and (
                 frame.file.split("/")[0] == shown[0].file.split("/")[0]):
             shown, callee = [*shown, frame], None
-        elif callee is None or _WRAPS.search(callee.function):
+        elif callee is None or _only_passes_on(callee):
             callee = frame._replace(line=0)
-    shown += [callee] if callee and not _WRAPS.search(callee.function) else []
+    shown += [callee] if callee and not _only_passes_on(callee) else []
     del shown[MOST_FRAMES - 2:-2]
     return tuple(shown)
 
@@ -81,9 +84,23 @@ def _evidence(phase: str, row: Row, naming: Naming) -> str:
     return "monitors" if phase == OTHER and naming.logs(stack) else "-"
 
 
+def _runs_of_marks(marks: set[Mark], phase: str, naming: Naming) -> int:
+    """A rare line counts once in a step, however many models or collectives it calls."""
+    return max(mark.runs if phase != EVALUATION and naming.is_usual(mark.steps) else mark.steps
+               for mark in marks)
+
+
+def _runs_of_gaps(spans: set[Span], naming: Naming) -> int:
+    """Returns 0 for few short gaps: the line may also have run in those that got no sample."""
+    runs = sum(span.runs for span in spans)
+    return runs if naming.is_usual(runs) or any(span.is_long for span in spans) else 0
+
+
 def facts_of(table: Table, naming: Naming) -> dict[str, str]:
     seconds: dict[str, dict[Any, float]] = {key: defaultdict(float) for key in TOLD}
-    runs: dict[tuple[str, Frame], dict[Any, int]] = {}  # by mark or span
+    marks: dict[tuple[str, Frame], set[Mark]] = defaultdict(set)
+    gaps: dict[tuple[str, Frame], set[Span]] = defaultdict(set)
+    divided_lines = set()  # Several waits divide each of their gaps, so these cannot be counted.
     evidence: dict[tuple[str, Frame], dict[str, float]] = {}
     recomputation = 0.0
     for row in table.rows():
@@ -99,12 +116,14 @@ def facts_of(table: Table, naming: Naming) -> dict[str, str]:
         seconds["site"][site] += row.seconds
         evidence.setdefault(site, defaultdict(float))[_evidence(phase, row, naming)] += row.seconds
         if not mark:
-            is_counted = bool(stack or row.span.follows_loader)
-            runs.setdefault(site, {})[row.span] = row.span.runs * is_counted
+            if stack or row.span.follows_loader:
+                gaps[site].add(row.span)
         elif mark.kind == kinds.RECOMPUTATION:
             recomputation += row.seconds
         else:
-            runs.setdefault(site, {})[mark] = mark.steps if phase == EVALUATION else mark.runs
+            marks[site].add(mark)
+            if mark.kind == kinds.WAIT and mark.runs > mark.steps:
+                divided_lines.add(shown[0])
             for name, time in mark.layers.items() if phase == FORWARD else ():
                 seconds["module"][name] += row.seconds * time / sum(mark.layers.values())
 
@@ -114,10 +133,11 @@ def facts_of(table: Table, naming: Naming) -> dict[str, str]:
     facts = {f"stack.{place}": f"{time:.3f} {phase} {frames}"
              for place, ((phase, frames), time) in heaviest("stack")}
     for place, (site, _) in heaviest("site"):
-        counts = runs.get(site, {})
-        of_marks = [count for each, count in counts.items() if isinstance(each, kinds.Mark)]
-        facts[f"site.{place}"] = (f"{site[0]} {frame_text(site[1])} "
-                                  f"{max(of_marks or [sum(counts.values())])} "
+        if marks[site]:
+            runs = _runs_of_marks(marks[site], site[0], naming)
+        else:
+            runs = 0 if site[1] in divided_lines else _runs_of_gaps(gaps[site], naming)
+        facts[f"site.{place}"] = (f"{site[0]} {frame_text(site[1])} {runs} "
                                   f"{max(evidence[site], key=evidence[site].__getitem__)}")
     for place, (name, time) in heaviest("module"):
         facts[f"module.{place}"] = f"{time:.3f} {name}"
