@@ -167,6 +167,7 @@ TEST(TraceFiles, DamagedFilesAndLogsAreNamedAndTheRestIsRead) {
   write_trace(folder.path() / "b.json", "");
   write_trace(folder.path() / "c.json", training(2).substr(0, 12));
   write_trace(folder.path() / "d.json", "\xff\xfe{");
+  write_trace(folder.path() / "e.json", "version https://git-lfs.github.com/spec/v1\n");
   write_trace(folder.path() / "power.csv", "timestamp, index, power.draw [W]\n");
   write_trace(folder.path() / "notes.txt", "a first try");
   std::vector<std::string> left_out;
@@ -174,7 +175,8 @@ TEST(TraceFiles, DamagedFilesAndLogsAreNamedAndTheRestIsRead) {
   EXPECT_THAT(read_traces(traces_in(folder.path()), {}, note), SizeIs(1));
   EXPECT_THAT(left_out,
               testing::ElementsAre(HasSubstr("b.json' is empty"), HasSubstr("c.json' is cut off"),
-                                   HasSubstr("d.json' is UTF-16")));
+                                   HasSubstr("d.json' is UTF-16"),
+                                   HasSubstr("e.json' is a pointer of Git LFS")));
   EXPECT_THAT(logs_in(folder.path()), testing::ElementsAre(folder.path() / "power.csv"));
 }
 

@@ -162,6 +162,7 @@ std::string head_of(const std::filesystem::path& file) {
 
 /// Whether a file that is named like a trace begins neither as JSON does, nor as another tool's
 /// log, or is an object that ends early. macOS hides its own data in files such as `._a.json`.
+/// Throws Error{input} for a file that only stands for its content, as a pointer of Git LFS does.
 bool seems_damaged(const std::filesystem::path& file, std::string_view head) {
   const std::string name = file.filename().string();
   if (!name.contains(".json") || name.starts_with('.')) return false;
@@ -212,12 +213,12 @@ bool is_trace(const std::filesystem::path& file) {
   std::string head;
   try {
     head = kineto::head_of(file);
+    if (kineto::seems_damaged(file, head)) return true;
   } catch (const base::Error& error) {
     if (error.fault != base::Fault::input) throw;
     // A trace that cannot be read must not be left out of its job in silence.
     return file.filename().string().contains(".json");
   }
-  if (kineto::seems_damaged(file, head)) return true;
   const auto has = [&](std::string_view key) { return head.contains(key); };
   if (head.starts_with('[')) return has(kineto::process_without_kineto);
   return base::trimmed(head).starts_with('{') &&

@@ -14,6 +14,7 @@
 #include <rapidjson/reader.h>
 
 #include "base/error.h"
+#include "base/file_kind.h"
 
 namespace parajoule::importers::kineto {
 namespace {
@@ -124,6 +125,8 @@ bool is_utf16(std::string_view text) {
 
 std::string_view why_no_events(std::string_view text) {
   if (is_utf16(text)) return "is UTF-16; convert it to UTF-8";
+  if (const std::string_view obstacle = base::file_format(text).obstacle; !obstacle.empty())
+    return obstacle;
   if (text.find_first_not_of(' ') == nowhere) return "is empty, or cut off before any text";
   if (text[text.find_first_not_of(' ')] != '{') return "is not JSON";
   return std::ranges::count(text, '{') > std::ranges::count(text, '}')
