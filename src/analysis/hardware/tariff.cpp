@@ -113,6 +113,17 @@ std::vector<Moment> Tariff::changes(Moment after, Moment until) const {
   return moments;
 }
 
+std::string Tariff::coverage_text(Moment from) const {
+  std::string text = fmt::format("covers {} to {}", moment_text(first()), moment_text(last()));
+  const auto before_gap =
+      std::ranges::adjacent_find(slots_, [&](const Slot& one, const Slot& next) {
+        return next.begin > std::max(from, one.end + rounding);
+      });
+  if (before_gap == slots_.end()) return text;
+  return fmt::format("{} with a gap from {} to {}", text, moment_text(before_gap->end),
+                     moment_text(std::next(before_gap)->begin));
+}
+
 std::optional<double> mean_over(const Tariff& tariff, const run::Run& run) {
   if (tariff.always()) return tariff.always();
   const double start = store::seconds_of_utc(run.header.started_utc);
@@ -142,8 +153,8 @@ std::optional<double> factor_of(Tariff::Of of, const TariffOptions& options,
   if (const auto mean = mean_over(*tariff, *run)) return mean;
   throw base::Error(
       base::Fault::input,
-      fmt::format("{} {}: covers {} to {}, which is not all of the run", option_of(of),
-                  options.words(of), moment_text(tariff->first()), moment_text(tariff->last())));
+      fmt::format("{} {}: {}, which is not all of the run", option_of(of), options.words(of),
+                  tariff->coverage_text(store::seconds_of_utc(run->header.started_utc))));
 }
 
 std::optional<Start> cheapest_start(const Tariff& tariff, double seconds, Moment earliest,

@@ -42,6 +42,9 @@ class Tariff {
   /// The moments within (after, until) at which it changes.
   std::vector<Moment> changes(Moment after, Moment until) const;
 
+  /// Returns `covers A to B`, with the first gap that ends after `from`. It needs a table.
+  std::string coverage_text(Moment from) const;
+
   Moment first() const { return slots_.front().begin; }
   Moment last() const { return slots_.back().end; }
   const std::string& currency() const { return currency_; }  ///< EUR; empty: not told

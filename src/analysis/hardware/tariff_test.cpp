@@ -32,6 +32,18 @@ constexpr const char* entsoe =
     "\"25/10/2026 03:00:00 - 25/10/2026 04:00:00\",\"BZN|DE-LU\",\"Sequence 1\",\"20.5\"\n"
     "\"25/10/2026 04:00:00 - 25/10/2026 05:00:00\",\"BZN|DE-LU\",\"Sequence 1\",\"n/e\"\n";
 
+TEST(Tariff, NamesTheFirstGapThatIsNotOver) {
+  const Tariff price =
+      Tariff::in_table(Tariff::Of::price,
+                       "time,Price [EUR/MWh]\n2026-01-01T00:00Z,80\n2026-01-01T01:00Z,70\n"
+                       "2026-01-01T02:00Z,NaN\n2026-01-01T03:00Z,60\n",
+                       "prices.csv");
+  const std::string whole = "covers 2026-01-01 00:00 UTC to 2026-01-01 04:00 UTC";
+  EXPECT_EQ(price.coverage_text(utc("2026-01-01T02:30")),
+            whole + " with a gap from 2026-01-01 02:00 UTC to 2026-01-01 03:00 UTC");
+  EXPECT_EQ(price.coverage_text(utc("2026-01-01T03:00")), whole);
+}
+
 TEST(Tariff, ReadsElectricityMaps) {
   const Tariff carbon = Tariff::in_table(Tariff::Of::carbon, electricity_maps, "DE.csv");
   EXPECT_EQ(carbon.mean(utc("2026-01-01T00:00"), utc("2026-01-01T01:00")), 350);

@@ -267,11 +267,9 @@ std::string start_text(const Answer& answer, const hardware::Tariff& tariff,
   const std::string origin =
       fmt::format("The {} are those of {}.\n", is_price ? "prices" : "emissions", tariff.origin());
   if (!start)
-    return origin +
-           fmt::format(
-               "The table of {} covers {} to {}, which is not enough for run {} from {} on.\n",
-               is_price ? "prices" : "carbon", hardware::moment_text(tariff.first()),
-               hardware::moment_text(tariff.last()), row + 1, hardware::moment_text(earliest));
+    return origin + fmt::format("The table of {} {}, which is not enough for run {} from {} on.\n",
+                                is_price ? "prices" : "carbon", tariff.coverage_text(earliest),
+                                row + 1, hardware::moment_text(earliest));
   std::string text = fmt::format("Run {} {} least if it starts at {}: {}", row + 1, verb,
                                  hardware::moment_text(start->at), amount(start->mean));
   if (start->at_once && start->at != earliest)
