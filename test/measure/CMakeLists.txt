@@ -8,7 +8,7 @@ set(cases
   unwritable_folders unwritable_outputs odd_outputs outputs_to_streams limited_files odd_regions
   two_at_once own_load daemon_within daemon_beyond many_children killed_meter pipelines idle regions outputs prices_by_the_hour keys interrupted stopped stopped_alone stop_undone
   window typed statuses dead_task killed_group consumed_energy full_memory nodes apart
-  where_the_record_is recomputed wall few_files tmpdir full_disks many_left python_exits
+  where_the_record_is recomputed wall few_files tmpdir full_disks regions_in_full_memory many_left python_exits
   conversions stopped_while_idle scontrol killed_keeper
   unreadable_meter grace jetson one_machine mpiexec
   seeded_breakdowns full_log signal_to_each killed_metering outliving_training last_line nested
@@ -27,7 +27,7 @@ set(long_cases many_seeded_breakdowns hung_gpu_at_start hung_gpu_later late_driv
   saving_ends_in_time saving_with_neighbours saving_restarts saving_loses_meter
   saving_waits_for_node doctor_tries_script privileged_file)
 # These need a mount namespace, which containers and Ubuntu's AppArmor may refuse.
-set(mounting_cases without_proc unreadable_meter grace jetson full_disks doctor_without_proc full_memory nodes
+set(mounting_cases without_proc unreadable_meter grace jetson full_disks regions_in_full_memory doctor_without_proc full_memory nodes
   node_dies_at_the_end ending_together without_scheduler mpiexec apart saving_on_nodes saving_restarts saving_waits_for_node)
 list(APPEND cases ${long_cases})
 if(PARAJOULE_TRAIN)

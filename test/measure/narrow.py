@@ -13,6 +13,13 @@ import tempfile
 from bench import Record, default_signals
 
 SHELL = "/bin/sh"
+MARKS_A_REGION = """
+import os, time
+from parajoule_phases.output import Output
+output = Output(os.environ["PARAJOULE_REGIONS"])
+output.write(f"B 1 {time.monotonic()} solve\\nE 1 {time.monotonic()}\\n")
+output.finish()
+"""
 
 
 def unshared(script, words):
@@ -99,6 +106,17 @@ def full_disks(bench):
     kept.unlink()
 
 
+def regions_in_full_memory(bench):
+    """Regions avoid a /dev/shm that is full at the start. If it fills later, their loss is told."""
+    fill = "{ head -c 3M /dev/zero >/dev/shm/fill || true; } 2>/dev/null"
+    marking = [sys.executable, "-S", "-c", MARKS_A_REGION]
+    for before, within, said in ((fill, "true", b"solve"), ("true", fill, b"because '/dev/shm' was full")):
+        command = [SHELL, "-c", f'{within}; exec "$@"', "sh", *marking]
+        words = unshared(f"mount -t tmpfs -o size=2m none /dev/shm && {before}", bench.words(command, ["--torch"]))
+        status, _, errors = bench.run([], words=words)
+        assert status == 0 and said in b" ".join(errors.split()), (status, errors)
+
+
 def many_left(bench):
     """However many processes a command leaves, it is one line."""
     script = ("i=0; while [ $i -lt 60 ]; do sleep 100 >/dev/null 2>&1 & i=$((i+1)); echo $!; done; "
@@ -154,4 +172,4 @@ def doctor_without_proc(bench):
 
 CASES = {"few_files": few_files, "tmpdir": tmpdir, "full_disks": full_disks,
          "few_processes": few_processes, "many_left": many_left, "python_exits": python_exits, "conversions": conversions,
-         "doctor_without_proc": doctor_without_proc}
+         "doctor_without_proc": doctor_without_proc, "regions_in_full_memory": regions_in_full_memory}

@@ -1,5 +1,6 @@
 #include "metering/lines/region_files.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <utility>
 
@@ -12,6 +13,20 @@
 namespace parajoule::lines {
 
 using std::filesystem::path;
+
+namespace {
+
+/// Python's hook and the first lines need a part of this, and writers leave the rest to the job.
+constexpr std::uintmax_t least_room = 1 << 20;
+
+/// A tmpfs without a size limit reports no capacity.
+bool has_room(const path& folder) {
+  std::error_code unknown;
+  const std::filesystem::space_info space = std::filesystem::space(folder, unknown);
+  return space.capacity == 0 || space.available >= least_room;
+}
+
+}  // namespace
 
 bool was_emptied(const path& folder) {
   return !folder.empty() &&
@@ -34,6 +49,7 @@ RegionFiles RegionFiles::make(const path& memory) {
   std::error_code failed;
   std::vector<path> places = store::temporary_folders();
   if (can_free_in(memory)) places.insert(places.begin(), memory);
+  std::ranges::stable_partition(places, has_room);
   for (const path& place : places) {
     std::string draft = place / "parajoule-draft-XXXXXX";
     if (place.empty() || !mkdtemp(draft.data())) continue;

@@ -15,7 +15,8 @@ namespace parajoule::lines {
 /// The folder, which is gone with its owner; one whose owner was killed goes with the next one.
 class RegionFiles {
  public:
-  /// In `memory`, or among temporary files; without any, programs find no variable.
+  /// In `memory` if that has room, or among temporary files; without any, programs find no
+  /// variable.
   static RegionFiles make(const std::filesystem::path& memory = "/dev/shm");
   /// In a folder that is to be made, and goes with its owner too.
   static RegionFiles in(const std::filesystem::path& folder);

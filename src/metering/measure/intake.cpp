@@ -36,6 +36,11 @@ bool is_own(const path& folder) {
   return lstat(folder.c_str(), &about) == 0 && about.st_uid == geteuid();
 }
 
+/// Whether one of our own writers has made this file, which they do only to write a line into it.
+bool is_never_left_empty(const path& name) {
+  return name.filename() == "dropped" || name.filename().string().contains("-torch-");
+}
+
 /// Another user may have taken the name of a deleted folder.
 bool make_own_folder(const path& folder) {
   return mkdir(folder.c_str(), 0700) == 0 || is_own(folder);
@@ -296,6 +301,10 @@ void Intake::count_samples(bool is_final) {
 void Intake::tell_end(const path& name, const File& file) {
   const lines::ToldRegions& told = file.lines.told;
   const std::string process = name.filename().string();
+  if (file.read == 0 && is_never_left_empty(name))
+    warn(fmt::format(
+        "a process could not report its steps, regions or scores, because '{}' was full",
+        options_.folder.parent_path().string()));
   if (told.open > 0)
     warn(fmt::format("{} of process {} not ended, and counted until {}",
                      told.open == 1 ? "1 region" : fmt::format("{} regions", told.open), process,

@@ -188,6 +188,14 @@ TEST(RegionFiles, OfAnOwnerThatWasKilledGoWithTheNext) {
   EXPECT_TRUE(std::filesystem::exists(living.environment().at("PARAJOULE_REGIONS")));
 }
 
+TEST(Intake, WarnsOfAWriterThatHadNoRoomForItsWarning) {
+  const lines::RegionFiles files = lines::RegionFiles::make();
+  std::ofstream(files.folder() / "mine").close();
+  EXPECT_THAT(last_rows(files).notes, IsEmpty());
+  std::ofstream(files.folder() / "dropped").close();
+  EXPECT_THAT(last_rows(files).notes, ElementsAre(note_with("was full")));
+}
+
 TEST(Intake, FreesWhatItHasReadAndTheFileOfAnEndedProcess) {
   const lines::RegionFiles files = lines::RegionFiles::make();
   Intake intake({.folder = files.folder()});
