@@ -44,7 +44,20 @@ import re
 
 from . import table as kinds
 from .path import Path, Site
-from .table import BACKWARD, CALLS, FORWARD, LOADER, SAVE, STEPS, UPDATE, WAIT, Frame, Mark, Row, Stack
+from .table import (
+    BACKWARD,
+    CALLS,
+    FORWARD,
+    LOADER,
+    SAVE,
+    STEPS,
+    UPDATE,
+    WAIT,
+    Frame,
+    Mark,
+    Row,
+    Stack,
+)
 
 INFERENCE, EVALUATION, OTHER = "inference", "evaluation", "other"
 LEAST_RETURNED = 0.2  # of the inputs; the openings of a game return by chance
