@@ -93,6 +93,15 @@ def start_ticks(process: int) -> int:
     return int(pathlib.Path(f"/proc/{process}/stat").read_bytes().rpartition(b") ")[2].split()[19])
 
 
+def signal_in_turn(targets: list[int], number: int) -> bool:
+    """Returns whether that took under 0.1 s. Only then can `measure` know that its command has the signal."""
+    begin = time.monotonic()
+    for target in targets:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(target, number)
+    return time.monotonic() - begin < 0.1
+
+
 class Trial:
     """One seeded job, alone or of two tasks, in which one thing breaks down."""
 
@@ -150,17 +159,17 @@ class Trial:
                 files = [file.readlink() for file in pathlib.Path(f"/proc/{process}/fd").iterdir()]
                 self.folders |= {file.parent for file in files if file.match("/dev/shm/*/task.*")}
 
-    def signal(self, task: subprocess.Popen[bytes]) -> None:
-        """One signal goes to `measure` alone, one to its group, and one to each process."""
+    def signal(self, task: subprocess.Popen[bytes]) -> bool:
+        """One signal goes to `measure` alone, one to its group, and one to each process. Returns
+        whether the last one was sent in time."""
         assert task.stdout
         everyone = [task.pid, *sorted(descendants(task.pid))]
         self.remember(everyone)
         for number, targets in ((signal.SIGUSR1, [task.pid]), (signal.SIGUSR2, [-task.pid]),
                                 (signal.SIGHUP, everyone)):
-            for target in targets:
-                with contextlib.suppress(ProcessLookupError):
-                    os.kill(target, number)
+            is_in_time = signal_in_turn(targets, number)
             assert task.stdout.readline() == b"%d\n" % number
+        return is_in_time
 
     def run(self) -> tuple[float, float]:
         """Returns the seconds until the command's start, and from its end until ours."""
@@ -171,11 +180,16 @@ class Trial:
         start_seconds = ticks / os.sysconf("SC_CLK_TCK")
         assert start_seconds < 5, f"the command started after {start_seconds} s"
         self.break_down("running")
+        were_in_time = []
         for task in tasks:
-            self.signal(task)
+            were_in_time.append(self.signal(task))
             task.stdin.write(b"\n")
         self.break_down("ending")
         last_lines = [task.stdout.readline().split() for task in tasks]
+        for place, task in enumerate(tasks):
+            if not were_in_time[place] and last_lines[place] == [b"%d" % signal.SIGHUP]:
+                print(f"seed {self.seed}: this test sent SIGHUP too slowly, so it came twice")
+                last_lines[place] = task.stdout.readline().split()
         assert all(words[0] == b"ends" for words in last_lines), "a signal came twice"
         end, allowed = time.monotonic(), 10.0
         if self.random.random() < 0.3:
@@ -253,14 +267,14 @@ def signal_to_each(bench: Bench) -> None:
             if any(re.search(b"parajoule(\n|\0measure)", pathlib.Path(f"/proc/{each}/{name}").read_bytes())
                    for name in ("comm", "cmdline")):
                 named.append(each)
-    for number, targets in ((signal.SIGUSR1, everyone), (signal.SIGHUP, named)):
-        for target in targets:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(target, number)
-        wait_for(number.name, lambda number=number: told()["counts"].get(number.name))
+    is_in_time = signal_in_turn(everyone, signal.SIGUSR1)
+    wait_for("SIGUSR1", lambda: told()["counts"].get("SIGUSR1"))
+    signal_in_turn(named, signal.SIGHUP)
+    wait_for("SIGHUP", lambda: told()["counts"].get("SIGHUP"))
     process.send_signal(signal.SIGUSR2)
     assert process.wait(60) == 0
-    assert told()["counts"] == {"SIGUSR1": 1, "SIGHUP": 1, "SIGUSR2": 1}, told()
+    right = [{"SIGUSR1": count, "SIGHUP": 1, "SIGUSR2": 1} for count in ([1] if is_in_time else [1, 2])]
+    assert told()["counts"] in right, told()
 
 
 def killed_metering(bench: Bench) -> None:
