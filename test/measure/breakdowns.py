@@ -18,6 +18,7 @@ import subprocess
 import sys
 import time
 import urllib.request
+from collections.abc import Callable
 from typing import Any
 
 from long_jobs import STEPPER
@@ -40,6 +41,8 @@ os.write(1, b"ends %d\\n" % os.getpid())
 os._exit(int(sys.argv[1]))
 """
 FAULTS = [(part, how) for part in ("meter", "disk", "stderr") for how in ("hangs", "fails", "fills")]
+LONGEST_SWEEP = 0.1  # seconds in which docs/measuring.md lets a tool signal all processes
+ATTEMPTS = 5  # of a trial, if this test takes longer
 
 
 class Node:
@@ -93,13 +96,25 @@ def start_ticks(process: int) -> int:
     return int(pathlib.Path(f"/proc/{process}/stat").read_bytes().rpartition(b") ")[2].split()[19])
 
 
-def signal_in_turn(targets: list[int], number: int) -> bool:
-    """Returns whether that took under 0.1 s. Only then can `measure` know that its command has the signal."""
+class SignalledTooSlowly(AssertionError):
+    """The machine has held up this test, so that its trial shows nothing and must be repeated."""
+
+
+def signal_in_turn(targets: list[int], number: int) -> None:
     begin = time.monotonic()
     for target in targets:
         with contextlib.suppress(ProcessLookupError):
             os.kill(target, number)
-    return time.monotonic() - begin < 0.1
+    if len(targets) > 1 and time.monotonic() - begin >= LONGEST_SWEEP:
+        raise SignalledTooSlowly
+
+
+def with_timely_signals(trial: Callable[[int], Any]) -> Any:
+    """`trial` gets the number of its attempt."""
+    for attempt in range(ATTEMPTS - 1):
+        with contextlib.suppress(SignalledTooSlowly):
+            return trial(attempt)
+    return trial(ATTEMPTS - 1)
 
 
 class Trial:
@@ -159,17 +174,15 @@ class Trial:
                 files = [file.readlink() for file in pathlib.Path(f"/proc/{process}/fd").iterdir()]
                 self.folders |= {file.parent for file in files if file.match("/dev/shm/*/task.*")}
 
-    def signal(self, task: subprocess.Popen[bytes]) -> bool:
-        """One signal goes to `measure` alone, one to its group, and one to each process. Returns
-        whether the last one was sent in time."""
+    def signal(self, task: subprocess.Popen[bytes]) -> None:
+        """One signal goes to `measure` alone, one to its group, and one to each process."""
         assert task.stdout
         everyone = [task.pid, *sorted(descendants(task.pid))]
         self.remember(everyone)
         for number, targets in ((signal.SIGUSR1, [task.pid]), (signal.SIGUSR2, [-task.pid]),
                                 (signal.SIGHUP, everyone)):
-            is_in_time = signal_in_turn(targets, number)
+            signal_in_turn(targets, number)
             assert task.stdout.readline() == b"%d\n" % number
-        return is_in_time
 
     def run(self) -> tuple[float, float]:
         """Returns the seconds until the command's start, and from its end until ours."""
@@ -180,16 +193,11 @@ class Trial:
         start_seconds = ticks / os.sysconf("SC_CLK_TCK")
         assert start_seconds < 5, f"the command started after {start_seconds} s"
         self.break_down("running")
-        were_in_time = []
         for task in tasks:
-            were_in_time.append(self.signal(task))
+            self.signal(task)
             task.stdin.write(b"\n")
         self.break_down("ending")
         last_lines = [task.stdout.readline().split() for task in tasks]
-        for place, task in enumerate(tasks):
-            if not were_in_time[place] and last_lines[place] == [b"%d" % signal.SIGHUP]:
-                print(f"seed {self.seed}: this test sent SIGHUP too slowly, so it came twice")
-                last_lines[place] = task.stdout.readline().split()
         assert all(words[0] == b"ends" for words in last_lines), "a signal came twice"
         end, allowed = time.monotonic(), 10.0
         if self.random.random() < 0.3:
@@ -221,16 +229,21 @@ class Trial:
 def seeded(bench: Bench, seeds: range) -> None:
     at_once = 12
 
-    def run(seed: int) -> tuple[float, float] | str:
-        # Trials that start together would use up each other's time for starting.
-        time.sleep(0.4 * seeds.index(seed) if seeds.index(seed) < at_once else 0)
-        trial = Trial(Bench(bench.program, bench.folder / str(seed)), seed)
+    def attempt(seed: int, number: int) -> tuple[float, float] | str:
+        trial = Trial(Bench(bench.program, bench.folder / f"{seed}.{number}"), seed)
         try:
             return trial.run()
+        except SignalledTooSlowly:
+            raise
         except (AssertionError, OSError, ValueError, subprocess.TimeoutExpired) as error:
             return f"seed {seed}: {trial.part} {trial.how}, {trial.moment}: {error!r}"
         finally:
             trial.tidy()
+
+    def run(seed: int) -> tuple[float, float] | str:
+        # Trials that start together would use up each other's time for starting.
+        time.sleep(0.4 * seeds.index(seed) if seeds.index(seed) < at_once else 0)
+        return with_timely_signals(lambda number: attempt(seed, number))
 
     with concurrent.futures.ThreadPoolExecutor(at_once) as pool:
         results = list(pool.map(run, seeds))
@@ -259,6 +272,17 @@ def full_log(bench: Bench) -> None:
 
 def signal_to_each(bench: Bench) -> None:
     """A signal to each process comes once, and so does one to all that are called parajoule."""
+    def attempt(number: int) -> None:
+        own = Bench(bench.program, bench.folder / str(number))
+        try:
+            count_signals_to_each(own)
+        finally:
+            own.tidy()
+
+    with_timely_signals(attempt)
+
+
+def count_signals_to_each(bench: Bench) -> None:
     process, told = bench.listener("SIGUSR1", "SIGHUP", "SIGUSR2")
     everyone = [process.pid, *sorted(descendants(process.pid))]
     named = []
@@ -267,14 +291,13 @@ def signal_to_each(bench: Bench) -> None:
             if any(re.search(b"parajoule(\n|\0measure)", pathlib.Path(f"/proc/{each}/{name}").read_bytes())
                    for name in ("comm", "cmdline")):
                 named.append(each)
-    is_in_time = signal_in_turn(everyone, signal.SIGUSR1)
+    signal_in_turn(everyone, signal.SIGUSR1)
     wait_for("SIGUSR1", lambda: told()["counts"].get("SIGUSR1"))
     signal_in_turn(named, signal.SIGHUP)
     wait_for("SIGHUP", lambda: told()["counts"].get("SIGHUP"))
     process.send_signal(signal.SIGUSR2)
     assert process.wait(60) == 0
-    right = [{"SIGUSR1": count, "SIGHUP": 1, "SIGUSR2": 1} for count in ([1] if is_in_time else [1, 2])]
-    assert told()["counts"] in right, told()
+    assert told()["counts"] == {"SIGUSR1": 1, "SIGHUP": 1, "SIGUSR2": 1}, told()
 
 
 def killed_metering(bench: Bench) -> None:
