@@ -436,11 +436,25 @@ Finding uneven_batches_finding(const Run& run) {
                   .remedy = remedy_for("uneven batches", run)});
 }
 
+/// Returns the ranks whose inference explains most of the waiting for slower ranks.
+std::vector<int> ranks_late_by_inference(const Training& training) {
+  std::vector<int> ranks = ranks_that_stand_out(training, Activity::inference);
+  const Seconds excess =
+      mean_time(training, Activity::inference, ranks) - mean_time(training, Activity::inference);
+  if (2 * excess < mean_time(training, Activity::wait_slow_rank)) ranks.clear();
+  return ranks;
+}
+
 std::optional<Finding> check_uneven_steps(const Run& run) {
   if (run.training->pipeline) return uneven_batches_finding(run);
   Finding finding = waiting_finding(run, Activity::wait_slow_rank, "uneven_steps");
   if (!stragglers_of(run).empty()) return {};
   finding.evidence += " for others that were still computing";
+  finding.ranks = ranks_late_by_inference(*run.training);
+  if (!finding.ranks.empty()) {
+    finding.title = "waiting for inference" + on_ranks(finding.ranks);
+    finding.remedy = remedy_for("inference on some ranks", run);
+  }
   finding.remedy = remedy_by_balancing(run).value_or(finding.remedy);
   return finding;
 }

@@ -62,6 +62,29 @@ TEST(ProgramFindings, AShortLoopGetsNoAdviceOnItsPhases) {
   EXPECT_EQ(only_finding({.step = step_after("data_wait", 0.1), .steps = 3}).cause, "data_wait");
 }
 
+/// In every tenth step, the last rank takes two seconds longer for `phase`. Rank 0 spends so many
+/// seconds on inference in every step.
+MadeUpProgram with_rare_delay(const std::string& phase, double inference_seconds = 0) {
+  return {.ranks = 4, .step_of = [=](int rank, int step) -> MadeUpProgram::Phases {
+            const double delay = step % 10 == 5 ? 2 : 0;
+            const double inference = rank == 0 ? inference_seconds : 0;
+            return {{phase, rank == 3 ? delay : 0},
+                    {"inference", inference},
+                    {"forward", 0.1 - inference},
+                    {"backward", 0.2},
+                    {"exposed_communication", 0.001 + (rank == 3 ? 0 : delay)}};
+          }};
+}
+
+TEST(ProgramFindings, RareInferenceOnOneRankIsNotBlamedOnTheBatches) {
+  const Finding finding = only_finding(with_rare_delay("inference"));
+  EXPECT_EQ(finding.title, "waiting for inference on rank 3");
+  EXPECT_THAT(finding.remedy, HasSubstr("among all ranks"));
+  for (const double inference_seconds : {0.0, 0.02})
+    EXPECT_THAT(only_finding(with_rare_delay("forward", inference_seconds)).remedy,
+                HasSubstr("batches of equal cost"));
+}
+
 TEST(ProgramLines, TheCostliestLineIsNamedWithItsOwnSaving) {
   const MadeUpProgram program{
       .step = step_after("", 0.2),

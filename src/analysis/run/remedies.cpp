@@ -72,6 +72,7 @@ constexpr Remedy remedies[] = {
     {"wrong speeds", "", "replace speeds by load_balancing = \"dynamic\""},
     {"uneven_steps", "trainer", "give each rank cores of its own, or exchange less often"},
     {"uneven_steps", "", "no single rank is shown to be slow; try batches of equal cost"},
+    {"inference on some ranks", "", "divide that work among all ranks, or do it less often"},
     {"hot_gpu", "", "check the cooling of {}"},
     {"hardware_slowdown", "", "have the power supply and power cables of {} checked"},
     {"power_limit", "", "have the power limit of {} raised to that of the others"},
