@@ -180,4 +180,13 @@ TEST(ProgramOutputs, TheSummaryHasAtMostThreeFindings) {
   EXPECT_THAT(said.details, HasSubstr("data wait: 20 %"));
 }
 
+TEST(ProgramOutputs, OnlyWasteIsFollowedByMoreWaste) {
+  const store::TemporaryFolder folder;
+  const run::MadeUpProgram program{
+      .step = {{"data_wait", 0.1}, {"forward", 0.1}, {"checkpoint", 0.2}, {"", 0.4}},
+      .facts = {{"stack.0", "40 other t.py:9:main"}, {"site.0", "other t.py:9:main 100 -"}}};
+  const std::string ending = Outputs(store::Reader(program.write(folder.path()))).ending;
+  EXPECT_THAT(ending, testing::ContainsRegex("\ncostly .*\nwaste +checkpoint.*\nmore waste +data"));
+}
+
 }  // namespace parajoule::report::one_answer_test

@@ -206,12 +206,14 @@ WasteLines waste_lines(const run::Run& run) {
   lines.saving.text = run::saving_text(run, findings.front());
   lines.advice.text = findings.front().remedy;
   const std::size_t shown = std::min(findings.size(), most_findings);
+  bool has_waste = !findings.front().is_fact();
   for (const run::Finding& finding : std::span(findings).subspan(1, shown - 1)) {
     lines.others.text += (lines.others.text.empty() ? "" : "; ") + finding.title;
     const std::string share =
         finding.share ? fmt::format(": {:.0f} % of the loop", 100 * *finding.share) : "";
     lines.others_with_advice.push_back(
-        {name_of(finding, lines.others.name), finding.title + share});
+        {name_of(finding, has_waste ? lines.others.name : "waste"), finding.title + share});
+    has_waste |= !finding.is_fact();
     lines.others_with_advice.push_back({lines.advice.name, finding.remedy});
   }
   return lines;
