@@ -155,6 +155,11 @@ class Gaps(Case):
         self.check(lambda loop: loop.run("main:20 save_file:1:safetensors/torch.py", 2), checkpoint=2)
         self.check(lambda loop: loop.run("main:20 save_picture:1", 2))
 
+    def test_a_method_gathers_its_checkpoint_on_every_rank(self):
+        self.check(lambda loop: loop.run("main:20 gathered:1:parajoule/torch/checkpoint.py", 2),
+                   checkpoint=2)
+        self.check(lambda loop: loop.run("main:20 gathered:1:checkpoint.py", 2))
+
     def test_iterators_and_queues_are_loaders(self):
         for stack in ("Augmenter.__next__:3", "get_batch:3", "fetch:3 Queue.get:9:queue.py"):
             self.check(lambda loop, stack=stack: loop.run(f"main:9 {stack}", 1), every=1, data_wait=1)

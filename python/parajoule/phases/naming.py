@@ -11,7 +11,7 @@ not contain the training. The first of these rules that holds names the time:
    an evaluation's calls.
 3. A call of a model that gets a gradient is forward.
 4. `torch.save` is a checkpoint, and so is a function with a name such as `save_checkpoint`, or a
-   `save...` beside that call.
+   `save...` beside that call. The gathering of a `Method`'s checkpoint is one too.
 5. Other calls are an evaluation if the site's function has a word such as `eval`, `validate` or
    `test` in its name. Unless their inputs return in training, a deeper function with such a name is
    enough, or a `DataLoader` that never trains.
@@ -62,7 +62,8 @@ from .table import (
 INFERENCE, EVALUATION, OTHER = "inference", "evaluation", "other"
 LEAST_RETURNED = 0.2  # of the inputs; the openings of a game return by chance
 _EVALUATES = r"eval|evaluat(e|ion|or)|val|valid|validat(e|ion|or)|test"
-_SAVES = r"save_(checkpoint|ckpt|file|model|pretrained|state|weights)|state_dict_saver"
+_SAVES = (r"save_(checkpoint|ckpt|file|model|pretrained|state|weights)|state_dict_saver"
+          r"|parajoule_torch_checkpoint_py_gathered")
 _LOGS = (r"log(?!_(prob|softmax|lik))|logg(er|ing)|print|report|[a-z]*plot[a-z]*|visuali[sz]e|tqdm"
          r"|wandb|mlflow|tensorboard")
 _LOADS = r"(get|next|load|fetch|read|sample)_(\w+_)?batch|_next_"
@@ -76,6 +77,7 @@ def _says(words: str, name: str) -> bool:
     return bool(re.search(f"(^|_)({words})(_|$)", plain))
 
 
+@functools.lru_cache(maxsize=8192)
 def is_decorator(frame: Frame) -> bool:
     """Newer versions of PyTorch name a wrapper after its decorator, such as `no_grad`."""
     return frame.file == "torch/utils/_contextlib.py" or bool(_WRAPS.search(frame.function))
