@@ -1,3 +1,3 @@
-# Debian packages, one a line: what only the stage `slurm` of `./check long` needs.
+# Debian packages, one a line: what only the stages `slurm` and `gpu` of `./check long` need.
 slurm-wlm
 munge

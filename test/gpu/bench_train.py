@@ -21,23 +21,15 @@ from unittest import mock
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
-sys.path += [str(ROOT / "bench"), str(ROOT / "examples")]
+sys.path += [str(ROOT / folder) for folder in ("bench", "examples", "test/manual", "test/slurm")]
 import gpu_train
 from gpu_machine import Failure, same_release
 from gpu_report import anonymous, own_names
 from gpu_train_energy import compare
 from gpu_train_nvml import Counters, Reading
 from gpu_train_weights import equal
-
-# Its two nodes are this machine, with one GPU each.
-SRUN = """#!/bin/bash -e
-[[ $* == "--nodes=2 --ntasks=2 --ntasks-per-node=1 "* ]]
-while [[ $1 == --* ]]; do shift; done
-export SLURM_STEP_ID=0 SLURM_STEP_NUM_TASKS=2 SLURM_STEP_NUM_NODES=2 MASTER_ADDR=127.0.0.1
-SLURM_PROCID=1 CUDA_VISIBLE_DEVICES=1 "$@" --set=ranks_per_node=1 &
-SLURM_PROCID=0 CUDA_VISIBLE_DEVICES=0 "$@" --set=ranks_per_node=1
-wait $!
-"""
+from page_examples import examples_of
+from two_nodes import TwoNodes
 
 
 class Archive(unittest.TestCase):
@@ -59,20 +51,26 @@ class Archive(unittest.TestCase):
                            env={**os.environ, "PARAJOULE_BUILD": str(cls.build)})
 
     def script(self, gpus: int, *cases: str, status: int = 0, **variables: str) -> str:
+        return self.report_of([self.top / "bench/gpu.sh", "train", self.python, *cases], gpus, status,
+                              variables)
+
+    def report_of(self, command: list[str | Path], gpus: int, status: int,
+                  variables: dict[str, str]) -> str:
         """The text of the file to send."""
         here = Path(self.enterContext(tempfile.TemporaryDirectory()))
         (here / "limit").write_text("400000")
-        (here / "srun").write_text(SRUN)
-        (here / "srun").chmod(0o755)
+        for part in self.top.iterdir():
+            (here / part.name).symlink_to(part)
         outside = {name: value for name, value in os.environ.items() if "SLURM" not in name}
         done = subprocess.run(
-            [ROOT / "test/gpu/on", self.build, self.top / "bench/gpu.sh", "train", self.python,
-             *cases], cwd=here, text=True, capture_output=True, check=False,
+            [ROOT / "test/gpu/on", self.build, *command], cwd=here, text=True, capture_output=True,
+            check=False,
             env={**outside, "GPU_TEST": "small", "STANDIN_GPUS": str(gpus),
                  "STANDIN_STREAMS": "early", "LD_LIBRARY_PATH": str(self.folder),
                  "NVML_STUB_LIMIT": f"{here}/limit", "PARAJOULE_RUNTIME_DIR": f"{here}/run",
-                 "PATH": f"{here}:{os.environ['PATH']}", **variables})
-        self.assertEqual(done.returncode, status, done.stdout + done.stderr)
+                 **variables})
+        logs = "".join(log.read_text() for log in here.glob("slurm-*.out"))
+        self.assertEqual(done.returncode, status, done.stdout + done.stderr + logs)
         report = (here / "parajoule-gpu.txt").read_text()
         print(report)
         self.assertNotRegex(report, rf"GPU-|{tempfile.gettempdir()}|\b{socket.gethostname()}\b")
@@ -94,12 +92,17 @@ class Archive(unittest.TestCase):
     def test_eight_gpus(self) -> None:
         self.assertIn("passed: pipeline", self.script(8, "pipeline"))
 
-    def test_two_nodes(self) -> None:
-        with socket.socket() as free:
-            free.bind(("127.0.0.1", 0))
-            port = str(free.getsockname()[1])
-        self.assertIn("passed: two_nodes", self.script(
-            2, "two_nodes", SLURM_JOB_NUM_NODES="2", CUDA_VISIBLE_DEVICES="0", PARAJOULE_PORT=port))
+    def test_two_nodes_with_the_command_of_the_manual(self) -> None:
+        """The other cases use only one node, so the command gets the name of this one."""
+        [command] = (example.text for example in examples_of(ROOT / "docs/gpus.md")
+                     if example.text.startswith("sbatch"))
+        subprocess.run([ROOT / ".ci/install", "packages.slurm"], check=True)
+        home = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (home / "torch").symlink_to(Path(self.python).parents[1])
+        slurm = self.enterContext(TwoNodes(home / "slurm"))
+        report = self.report_of(["env", f"HOME={home}", "bash", "-c", command + "' two_nodes'"], 4, 0,
+                                {"SLURM_CONF": slurm.environment["SLURM_CONF"], "SBATCH_WAIT": "1"})
+        self.assertRegex(report, "(?s)GPUs that were metered, and all +8 +8.*passed: two_nodes")
 
     def test_planted_wrong_sum(self) -> None:
         self.assertRegex(self.script(2, "sum_bfloat16", status=1, STANDIN_FAULT="wrong_sum"),

@@ -20,10 +20,10 @@ AuthInfo=socket={folder}/munge.socket
 SlurmctldPort={port}
 SlurmdPort={node_port}
 StateSaveLocation={folder}/state
-SlurmdSpoolDir={folder}/spool
+SlurmdSpoolDir={folder}/spool/%n
 TmpFS={folder}/tmp
 SlurmctldPidFile={folder}/slurmctld.pid
-SlurmdPidFile={folder}/slurmd.pid
+SlurmdPidFile={folder}/slurmd.%n.pid
 SlurmctldLogFile={folder}/slurmctld.log
 SlurmdLogFile={folder}/slurmd.log
 ProctrackType=proctrack/pgid
@@ -35,8 +35,8 @@ JobAcctGatherType=jobacct_gather/none
 MpiDefault=none
 ReturnToService=2
 MinJobAge=600
-NodeName={host} NodeAddr=127.0.0.1 CPUs={cpus} State=UNKNOWN
-PartitionName=all Nodes={host} Default=YES MaxTime=INFINITE State=UP OverSubscribe=NO
+{nodes}
+PartitionName=all Nodes=ALL Default=YES MaxTime=INFINITE State=UP OverSubscribe=NO
 """
 
 
@@ -62,10 +62,10 @@ class OneNode:
         for name in ("munge", "state", "spool", "tmp"):
             (self.folder / name).mkdir(parents=True, mode=0o700)
         port, node_port = free_ports(2)
-        cpus = len(os.sched_getaffinity(0))
+        host = socket.gethostname().split(".")[0]
         (self.folder / "slurm.conf").write_text(CONF.format(
-            host=socket.gethostname().split(".")[0], user=getpass.getuser(), folder=self.folder,
-            port=port, node_port=node_port, cpus=cpus))
+            host=host, user=getpass.getuser(), folder=self.folder, port=port, node_port=node_port,
+            nodes=self.describe_nodes(host)))
         key = self.folder / "munge" / "key"
         key.write_bytes(os.urandom(128))
         key.chmod(0o600)
@@ -77,12 +77,18 @@ class OneNode:
                        f"--log-file={self.folder}/munge/log", f"--seed-file={self.folder}/munge/seed")
             self.wait_for("munged", (self.folder / "munge.socket").exists)
             self.start("slurmctld", "-D", "-c")
-            self.start("slurmd", "-D", "-c")
-            self.wait_for("an idle node", lambda: "idle" in self.run("sinfo", "-h", "-o", "%T"))
+            self.start_nodes()
+            self.wait_for("idle nodes", lambda: self.run("sinfo", "-h", "-o", "%T") == "idle\n")
         except BaseException:
             self.__exit__()
             raise
         return self
+
+    def describe_nodes(self, host):
+        return f"NodeName={host} NodeAddr=127.0.0.1 CPUs={len(os.sched_getaffinity(0))} State=UNKNOWN"
+
+    def start_nodes(self):
+        self.start("slurmd", "-D", "-c")
 
     def __exit__(self, *_):
         self.end_jobs()
