@@ -158,10 +158,11 @@ def keys(program: pathlib.Path) -> Iterator[str]:
             yield from (f"experiment: {choice or 'recipe'} = {table}" for table in tables)
         elif found := re.match(r"Default `\"(\w+)\"`", line):
             yield f"experiment: {choice} is {found[1]} if left out"
-        elif found := (re.match(r"\| `(\w+)` \| (?:`(.*?)`)? ?\| (.*) \|$", line)
-                       or re.match(r"- `(\w+)=(.*?)`: (.*)$", line)):
-            allowed = re.search(r"; one of ([\w, ]+)$", found[3])
-            yield from key(found[1], found[2], allowed[1].split(", ") if allowed else [])
+        elif found := (re.match(r"\| `(?P<name>\w+)`(?: \((?P<allowed>.*?)\))? \| (?:`(?P<default>.*?)`)?", line)
+                       or re.match(r"- `(?P<name>\w+)=(?P<default>.*?)`(?: \((?P<allowed>.*?)\))?: ", line)):
+            allowed = found["allowed"] or ""
+            words = re.split(", | or ", allowed.removeprefix("one of ")) if re.search("^one of | or ", allowed) else []
+            yield from key(found["name"], found["default"], words)
         elif found := re.match(r"As for `(\w+)`: (.*)", line):
             for name, default in re.findall(r"`(\w+)=?([^`]*)`", found[2]):
                 yield from key(name, default, values[found[1], name])

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <functional>
 #include <map>
+#include <ranges>
 #include <sstream>
 
 #include <fmt/format.h>
@@ -140,16 +141,24 @@ std::string cell(std::string text) {
   return text;
 }
 
-std::string meaning_of(const base::Option& option) {
+/// Returns "a, b or c", "0 to 1", "positive integers" for a list, or nothing.
+std::string values_of(const base::Option& option) {
   using Kind = base::Option::Kind;
-  std::string help = help_of(option);
-  if (option.kind != Kind::whole && option.kind != Kind::wholes) return help;
-  using Words = std::pair<std::string_view, std::string_view>;
-  for (const auto& [range, name] :
-       {Words("at least 1", "positive"), Words("at least 0", "non-negative")})
-    if (help.ends_with(range))
-      return fmt::format("{}{} integer", help.substr(0, help.size() - range.size()), name);
-  return help + " (integer)";
+  if (option.kind == Kind::word && option.choices.size() > 1)
+    return fmt::format(
+        "{} or {}", fmt::join(option.choices | std::views::take(option.choices.size() - 1), ", "),
+        option.choices.back());
+  std::string range = allowed(option);
+  if (option.kind != Kind::whole && option.kind != Kind::wholes) return range;
+  const std::string noun = option.kind == Kind::wholes ? "integers" : "integer";
+  if (range == "at least 1") return "positive " + noun;
+  if (range == "at least 0") return "non-negative " + noun;
+  return range.empty() ? noun : fmt::format("{}, {}", noun, range);
+}
+
+std::string with_values(std::string_view code, const base::Option& option) {
+  const std::string values = values_of(option);
+  return values.empty() ? fmt::format("`{}`", code) : fmt::format("`{}` ({})", code, values);
 }
 
 std::string key_sections() {
@@ -159,7 +168,8 @@ std::string key_sections() {
     for (const Key& key : section.keys) {
       const base::Option& option = key.option;
       const std::string fallback = left_out(option) ? "" : fmt::format("`{}`", value_text(option));
-      text += fmt::format("| `{}` | {} | {} |\n", option.name, fallback, cell(meaning_of(option)));
+      text += fmt::format("| {} | {} | {} |\n", with_values(option.name, option), fallback,
+                          cell(std::string(option.help)));
     }
   }
   return text;
@@ -185,15 +195,15 @@ std::string options_text(const Alternative& entry, std::span<const Alternative> 
     const auto first = std::ranges::find_if(earlier, [&](const Alternative& other) {
       return std::ranges::any_of(other.options, std::bind_front(same_meaning, option));
     });
-    const std::string set = fmt::format("`{}={}`", option.name, value_text(option));
+    const std::string set = fmt::format("{}={}", option.name, value_text(option));
     if (first == earlier.end())
-      own += fmt::format("- {}: {}\n", set, meaning_of(option));
+      own += fmt::format("- {}: {}\n", with_values(set, option), option.help);
     else
       shared[first->name].push_back(set);
   }
   std::string text = own.empty() ? "" : "\n" + own;
   for (const auto& [name, defaults] : shared)
-    text += fmt::format("\nAs for `{}`: {}\n", name, fmt::join(defaults, ", "));
+    text += fmt::format("\nAs for `{}`: `{}`\n", name, fmt::join(defaults, "`, `"));
   return text;
 }
 
@@ -278,9 +288,9 @@ tables.
 A key without a table means a top-level key or, if there is none, an option of the method. The
 record keeps each value and where it came from.
 
-A value must have the same type as its default. Numbers may have fractions unless marked "integer".
-A line that begins with "As for" lists further options with their defaults; the section that it
-names explains them.
+A value must have the same type as its default. Parentheses after a key give its allowed values.
+Numbers may have fractions unless marked "integer". A line that begins with "As for" lists further
+options with their defaults; the section that it names explains them.
 )";
   text += key_sections();
   for (const ChoiceKey& choice : vocabulary.choices) text += choice_section(choice);
