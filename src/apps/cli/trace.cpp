@@ -105,7 +105,7 @@ int trace(const TraceArguments& arguments) {
 
 void add_trace(CLI::App& app, Chosen& chosen) {
   auto* command = app.add_subcommand(
-      "trace", "run a method on a tiny exact problem, and print the weights after each step");
+      "trace", "run a method on a problem small enough to check by hand, and print the weights");
   auto arguments = std::make_shared<TraceArguments>();
   TraceWords& words = arguments->words;
   add_typed(*command, "problem", words.file, "FILE", "problem file; see --example");
