@@ -1,10 +1,12 @@
 """Makes TCPStore work in a PyTorch that was built without libuv, such as Debian 13's.
 
-As a program, this is torchrun, which cannot start there otherwise."""
+As a program, this is torchrun, which cannot start there otherwise. As a rank of torchrun, it runs
+the program that its arguments name."""
 
 import functools
 import os
 import runpy
+import sys
 
 import torch.distributed as dist
 
@@ -21,9 +23,13 @@ def lacks_libuv():
     return os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == 1
 
 
-if lacks_libuv():
+LACKS_LIBUV = lacks_libuv()
+if LACKS_LIBUV:
     os.environ["USE_LIBUV"] = "0"  # Only init_process_group reads it.
     dist.TCPStore.__init__ = functools.partialmethod(dist.TCPStore.__init__, use_libuv=False)
 
-if __name__ == "__main__":
+if __name__ == "__main__" and "LOCAL_RANK" in os.environ:
+    del sys.argv[0]
+    runpy.run_path(sys.argv[0], run_name="__main__")
+elif __name__ == "__main__":
     runpy.run_module("torch.distributed.run", run_name="__main__")

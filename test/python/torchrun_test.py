@@ -17,6 +17,7 @@ import unittest
 from typing import Any
 
 import programs
+import stores
 
 PROGRAM = sys.argv.pop(1)
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -43,13 +44,15 @@ def last_score(printed: str) -> float:
 
 class Readme(unittest.TestCase):
     def test_the_first_command_counts_the_training_and_finds_its_waste(self) -> None:
+        adapter = [stores.__file__] if stores.LACKS_LIBUV else []
         with tempfile.TemporaryDirectory() as folder:
             # Debian 12's torchrun takes only underscores, and fails unless output is redirected.
             done = subprocess.run(
-                [PROGRAM, "measure", "--torch", "--records", folder, "--", sys.executable, "-m",
-                 "torch.distributed.run", "--nproc_per_node=2", "--master_addr=127.0.0.1",
+                [PROGRAM, "measure", "--torch", "--records", folder, "--", sys.executable,
+                 *(adapter or ["-m", "torch.distributed.run"]),
+                 "--nproc_per_node=2", "--master_addr=127.0.0.1",
                  f"--master_port={programs.free_port()}", "--redirects=1", "--tee=1",
-                 "--log_dir=logs", ROOT / "examples/train.py"],
+                 "--log_dir=logs", *adapter, ROOT / "examples/train.py"],
                 cwd=folder, capture_output=True, text=True, check=False)
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertLess(last_score(done.stdout), 20)
