@@ -129,6 +129,13 @@ class Record:
         return float(self.settings[key])
 
 
+def is_dead(process):
+    try:
+        return ") Z" in pathlib.Path(f"/proc/{process}/stat").read_text()
+    except OSError:
+        return True
+
+
 def children(process):
     found = []
     for thread in pathlib.Path(f"/proc/{process}/task").glob("*/children"):

@@ -1,14 +1,13 @@
 """`measure --power-cap` on a simulated GPU, whose limit is kept in a file."""
 
 import os
-import pathlib
 import signal
 import sys
 import time
 
 from together import ended, started
 
-from bench import Record, children, metering_process, own_group, wait_for
+from bench import Record, children, is_dead, metering_process, own_group, wait_for
 
 CAP = ["--power-cap", "250"]
 FULL, CAPPED = b"400000", b"250000"
@@ -117,15 +116,7 @@ def killed_guard(bench):
     os.kill(guard, signal.SIGKILL)
     os.killpg(process.pid, signal.SIGKILL)
     process.wait()
-    stat = pathlib.Path(f"/proc/{guard}/stat")
-
-    def is_dead():
-        try:
-            return ") Z" in stat.read_text()
-        except OSError:
-            return True
-
-    wait_for("the end of the guard", is_dead)
+    wait_for("the end of the guard", lambda: is_dead(guard))
     assert gpu.limit() == CAPPED
     status, output, errors = bench.run(["cat", "limit"], environment=gpu.environment)
     assert (status, output) == (0, FULL) and b"its limit is 400 W again" in errors, errors

@@ -17,7 +17,7 @@ import time
 import saving_job
 from together import ended, on_node, started
 
-from bench import Record, descendants, own_group, wait_for
+from bench import Record, descendants, is_dead, own_group, wait_for
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[1]))
 from schema import check
@@ -345,13 +345,6 @@ def saving_loses_node(bench):
     tasks[0].kill()
     wait_for("the limits that were found", lambda: all(node.is_restored() for node in nodes))
     assert "another node has let go" in finish(bench, tasks[1])
-
-
-def is_dead(process):
-    try:
-        return ") Z" in pathlib.Path(f"/proc/{process}/stat").read_text()
-    except OSError:
-        return True
 
 
 def children_of(parent):

@@ -5,7 +5,7 @@ import os
 import pathlib
 import signal
 
-from bench import Record, children, descendants, metering_process, own_group, wait_for
+from bench import Record, children, descendants, is_dead, metering_process, own_group, wait_for
 
 
 def tables(text):
@@ -56,12 +56,15 @@ def mpirun(bench):
 
 def aborted(bench):
     """mpirun ends a job because a task was killed: the others tell what they took."""
+    # Open MPI 5 has no setting for the time from SIGTERM to SIGKILL, which is too short for a busy
+    # machine. So the rank that gets SIGTERM last stops mpirun until the results are written.
+    script = ("[ $OMPI_COMM_WORLD_RANK != 3 ] || trap 'read id <mpirun; kill -STOP $id; exit 143' TERM; "
+              "touch begun.$OMPI_COMM_WORLD_RANK; sleep 100 & wait")
     words = ["mpirun", "--oversubscribe", "--bind-to", "none", "-n", "4", *bench.words(
-        ["/bin/sh", "-c", "touch begun.$OMPI_COMM_WORLD_RANK; exec sleep 100"],
-        ["--json", "out.json"])]
+        ["/bin/sh", "-c", script], ["--json", "out.json"])]
     job = bench.start([], words=words, environment={
-        "OMPI_ALLOW_RUN_AS_ROOT": "1", "OMPI_ALLOW_RUN_AS_ROOT_CONFIRM": "1",
-        "OMPI_MCA_odls_base_sigkill_timeout": "5"})  # not 1 s: a machine under load takes its time
+        "OMPI_ALLOW_RUN_AS_ROOT": "1", "OMPI_ALLOW_RUN_AS_ROOT_CONFIRM": "1"})
+    (bench.folder / "mpirun").write_text(f"{job.pid}\n")
     for rank in range(4):
         wait_for("the tasks", (bench.folder / f"begun.{rank}").exists)
     tasks = pathlib.Path(f"/proc/{job.pid}/task/{job.pid}/children").read_text().split()
@@ -69,6 +72,8 @@ def aborted(bench):
     # Open MPI 5 would wait for the command that outlives its task.
     kill = os.killpg if "PRTE_LAUNCHED" in environment_of(ranks["0"]) else os.kill
     kill(ranks["0"], signal.SIGKILL)
+    wait_for("the other tasks' end", lambda: all(is_dead(ranks[rank]) for rank in "123"))
+    job.send_signal(signal.SIGCONT)
     errors = job.communicate(timeout=60)[1]
     assert job.returncode != 0 and tables(errors) == 1, errors
     numbers = json.loads((bench.folder / "out.json").read_text())
