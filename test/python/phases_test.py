@@ -62,25 +62,23 @@ class Slow:
 load, compute, save = Timed(collate), Timed(passes), Timed(torch.save)
 model = model_of(2048)
 optimizer = torch.optim.SGD(model.parameters(), 0.1, momentum=0.9)
-begin, evaluation = time.perf_counter(), 0
 for epoch in range(2):
     model.train()
     for x, y in DataLoader(data, 64, shuffle=True, collate_fn=load):
         optimizer.zero_grad()
         compute(x, y)
         optimizer.step()
+    if epoch == 0: training = load.seconds
     model.eval()
     with torch.no_grad():
-        evaluation -= time.perf_counter()
+        evaluation = load.seconds
         for x, y in DataLoader(data, 128, num_workers=1): passes(x, y)
-        evaluation += time.perf_counter()
     save((model.state_dict(), Slow()), sys.argv[1])
-rest = time.perf_counter() - begin - load.seconds - compute.seconds - evaluation - save.seconds
 # Some versions of PyTorch add a new temporary folder to the path.
 of_torch = getattr(sys.modules.get("torch.distributed.nn.jit.instantiator"),
                    "INSTANTIATED_TEMPLATE_DIR_PATH", None)
 print(json.dumps({"digest": digest(model), "load": load.seconds, "compute": compute.seconds,
-                  "save": save.seconds, "rest": rest, "hidden": getattr(sitecustomize, "OWN", None),
+                  "save": save.seconds, "hidden": getattr(sitecustomize, "OWN", None),
                   "path": [each for each in sys.path if each != of_torch]}))
 """
 
@@ -194,8 +192,8 @@ class PhasesTest(TestCase):
                                       "checkpoint", "other", "start", "end"})
         self.assert_nearly(times["data_wait"], knows["load"])
         self.assert_nearly(times["forward"] + times["backward"], knows["compute"])
-        # The program's timers miss about 2 % of the loop, and any pause of the machine between them.
-        self.assertLess(times["other"], knows["rest"])
+        loop = sum(times.values()) - times["start"] - times["end"]
+        self.assertLess(times["other"], 0.02 * loop)
         self.assert_nearly(times["checkpoint"], knows["save"])
         energies = [phase["measured_joules"] or phase["modelled_joules"]
                     for phase in training["phases"]]
