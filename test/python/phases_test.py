@@ -62,23 +62,27 @@ class Slow:
 load, compute, save = Timed(collate), Timed(passes), Timed(torch.save)
 model = model_of(2048)
 optimizer = torch.optim.SGD(model.parameters(), 0.1, momentum=0.9)
+begin, update, evaluation = time.perf_counter(), Timed(optimizer.step), 0
 for epoch in range(2):
     model.train()
     for x, y in DataLoader(data, 64, shuffle=True, collate_fn=load):
         optimizer.zero_grad()
         compute(x, y)
-        optimizer.step()
-    if epoch == 0: training = load.seconds
+        update()
     model.eval()
     with torch.no_grad():
-        evaluation = load.seconds
+        evaluation -= time.perf_counter()
         for x, y in DataLoader(data, 128, num_workers=1): passes(x, y)
+        evaluation += time.perf_counter()
     save((model.state_dict(), Slow()), sys.argv[1])
+timed = evaluation + sum(part.seconds for part in (load, compute, update, save))
+untimed_share = 1 - timed / (time.perf_counter() - begin)
 # Some versions of PyTorch add a new temporary folder to the path.
 of_torch = getattr(sys.modules.get("torch.distributed.nn.jit.instantiator"),
                    "INSTANTIATED_TEMPLATE_DIR_PATH", None)
 print(json.dumps({"digest": digest(model), "load": load.seconds, "compute": compute.seconds,
-                  "save": save.seconds, "hidden": getattr(sitecustomize, "OWN", None),
+                  "save": save.seconds, "untimed_share": untimed_share,
+                  "hidden": getattr(sitecustomize, "OWN", None),
                   "path": [each for each in sys.path if each != of_torch]}))
 """
 
@@ -181,8 +185,12 @@ class PhasesTest(TestCase):
         (own / "sitecustomize.py").write_text("OWN = 'runs too'\n")
         plain, told = self.run_program(LOOP, self.folder / "m.pt", options=(), path=str(own))
         self.assertIsNone(told["training"])
-        metered, told = self.run_program(LOOP, self.folder / "m.pt", path=str(own))
-        knows, training = json.loads(metered), told["training"]
+        # A run is repeated if the program's own timers show that the machine paused between them.
+        for _ in range(3):
+            metered, told = self.run_program(LOOP, self.folder / "m.pt", path=str(own))
+            knows, training = json.loads(metered), told["training"]
+            if knows["untimed_share"] < 0.02:
+                break
         for same in ("digest", "hidden", "path"):
             self.assertEqual(knows[same], json.loads(plain)[same])
         self.assertEqual(knows["hidden"], "runs too")
