@@ -10,20 +10,23 @@ import unittest
 
 import ranks
 from backports import strict_zip
-from traces import CASES, RANKS, STEPS, TOLERANCE, Weights, traced, trained
+from traces import CASES, RANKS, STEPS, TOLERANCE, Case, Weights, traced, trained
 
 PROGRAM = sys.argv.pop()
+CASES_PER_RUN = 8  # so few that ranks on a busy machine end well within ranks.PATIENCE
 
 
-def all_trained(rank: int) -> list[tuple[Weights, list[int]]]:
+def all_trained(rank: int, cases: list[Case]) -> list[tuple[Weights, list[int]]]:
     """Of each case, without a closure over gloo, and with one in shared memory."""
-    return [trained(rank, case, closure) for case in CASES for closure in (False, True)]
+    return [trained(rank, case, closure) for case in cases for closure in (False, True)]
 
 
 class Trace(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
-        cls.found = ranks.values(RANKS, all_trained)
+        runs = [ranks.values(RANKS, all_trained, CASES[first:first + CASES_PER_RUN])
+                for first in range(0, len(CASES), CASES_PER_RUN)]
+        cls.found = [[each for run in runs for each in run[rank]] for rank in range(RANKS)]
         cls.wanted = [traced(PROGRAM, case) for case in CASES]
 
     def test_steps_are_those_of_the_trace(self) -> None:
