@@ -22,6 +22,8 @@ sys.path.append(str(ROOT / "test"))
 STATUS = "the command's status is "
 # In a guide, a finished build takes the place of these commands.
 INSTALLING = ("sudo apt-get ", "python3 -m venv ", "pip install ", "./quickstart", "./check")
+# A distribution's g++ brings binutils along; that of test/system has no archiver.
+COMPLETING_COMPILER = "apt-get update -qq && apt-get install -qqy binutils && rm -r /var/lib/apt/lists/*"
 # two_hosts.sh starts this on each host, through mpirun, of which the command must see nothing.
 ON_A_HOST = """
 export NODE=$OMPI_COMM_WORLD_RANK FIRST=10.99.0.1 OMP_NUM_THREADS=1
@@ -49,6 +51,8 @@ class Scene:
         self.runs_installers = self.is_bare or is_isolated
         shell = ["unshare", "--mount", "--net", "bash"] if is_isolated else ["bash"]
         self.root = folder if suite else Path("/")
+        if suite:
+            subprocess.run([ROOT / "test/system", "--root", folder, suite, "sh", "-c", COMPLETING_COMPILER], check=True)
         self.shell = subprocess.Popen(
             [ROOT / "test/system", folder, suite, "bash"] if suite else shell,
             env=os.environ if suite else installed_environment(build, folder), cwd=folder, text=True,
